@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A host's own hands: a process inside its network namespace that asks over the network what the lab tells it to.
- * Started once per host, so that a question costs what the network costs and not the start of a program.
+ * Agent process that runs inside a host's network namespace and sends network requests on behalf of the test. It is
+ * started once per host, so that request latency does not include process startup.
  */
 import { createSocket } from 'node:dgram'
 import { Resolver } from 'node:dns'
@@ -16,16 +16,19 @@ import { setTimeout as sleep } from 'node:timers/promises'
 export type Answer = { ok: true; body: string } | { ok: false; reason: string; interruption?: 'reset' | 'stalled' }
 export type Question =
   | { id: number; type: 'fetch'; url: string; timeoutMs: number }
-  /** Starts the download, unless it runs, and answers with the number of its bytes when `moreBytes` more have come. */
+  /**
+   * Starts the download if it is not running, and responds with the total byte count once `moreBytes` more have
+   * arrived.
+   */
   | { id: number; type: 'download'; url: string; moreBytes: number }
-  /** Sends one datagram that nobody expects: all it does is make the kernel ask who has this address. */
+  /** Sends one UDP datagram to the discard port, only to make the kernel send an ARP request for the address. */
   | { id: number; type: 'poke'; ip: string }
 
 const DISCARD_PORT = 9
 /** Node also reports ECONNRESET, with the message "socket hang up", if a proxy closes the connection without a response. */
 const RESET_CODES: ReadonlySet<string | undefined> = new Set(['ECONNRESET', 'EPIPE'])
 
-/** Names are asked of the resolver that runs on this host (resolver.ts). */
+/** Resolves hostnames through the DNS resolver that runs on this host. */
 const resolver = new Resolver({ timeout: 300, tries: 2 })
 resolver.setServers(['127.0.0.1'])
 const lookup: LookupFunction = (name, _options, callback) => {

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The Pods of one node: HTTP servers on the Pods' addresses, in one process, each answering who it is and whom it
- * sees. Its argument is the JSON list of Backends. Prints a line when all of them listen. After SIGUSR2 they answer
- * everything with status 500, and after another one as before. A path that begins with /download has no end.
+ * Emulates the Pods of one node in a single process: one HTTP server per Pod address, each responding with its identity
+ * and the client address. The command-line argument is a JSON array of `Backend`. Prints a line once all servers are
+ * listening. SIGUSR2 toggles responding with status 500. Paths that start with /download stream an endless body.
  */
 import { once } from 'node:events'
 import { createServer, type ServerResponse } from 'node:http'
 import type { Backend } from './manifests.ts'
 
-/** What a Pod answers. `client` is the address that the request came from, as the Pod sees it. */
+/** JSON response of an emulated Pod. `client` is the source address of the request as seen by the Pod. */
 export type Page = Readonly<{ pod: string; node: string; port: number; client: string }>
 
 let isFailing = false
@@ -16,7 +16,7 @@ process.on('SIGUSR2', () => (isFailing = !isFailing))
 
 const CHUNK = Buffer.alloc(16_384)
 
-/** 1.6 MB in a second, until the client has gone. */
+/** Streams 1.6 MB per second until the client disconnects. */
 function stream(response: ServerResponse): void {
   const timer = setInterval(() => response.writableNeedDrain || response.write(CHUNK), 10)
   response.on('close', () => clearInterval(timer))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A real HAProxy, from Debian's package, with the settings that it has in the chart. */
+/** Runs a real HAProxy (the Debian package) with the configuration from the Helm chart. */
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
@@ -11,19 +11,19 @@ import { until } from './wait.ts'
 
 export type BalancerPlan = ControlPlan &
   Readonly<{
-    /** Address and port where it listens, such as `*:80` → its backend, such as `80:default:shop`. */
+    /** Maps each listen address, such as `*:80`, to its backend name, such as `80:default:shop`. */
     ports: Readonly<Record<string, string>>
   }>
 
-/** `isUp`: it passes HAProxy's own health checks. */
+/** State of one HAProxy backend server. `isUp` is true if it passes HAProxy's health checks. */
 export type BalancerServer = Readonly<{ name: string; weight: number; isUp: boolean }>
 
 const SOCKET_FILE = 'runtime.sock'
 const SETTINGS = join(import.meta.dirname, '../deploy/helm/metallb/files/haproxy.cfg')
-/** Where a kubelet asks whether the Pod is ready. */
+/** Port of HAProxy's readiness probe endpoint. */
 export const READINESS_PORT = 17_474
 
-/** The file haproxy.cfg. A test compares it with that of the chart. */
+/** Renders haproxy.cfg for the given listen ports. A test checks that it matches the Helm chart's output. */
 export function balancerConfiguration(ports: BalancerPlan['ports']): string {
   const sections = Object.entries(ports).map(
     ([place, backend]) => `listen ${backend}
@@ -46,7 +46,7 @@ export function balancerConfiguration(ports: BalancerPlan['ports']): string {
   return [CONTROL_SETTINGS, readFileSync(SETTINGS, 'utf8'), ...sections, readiness].join('')
 }
 
-/** Resolves when it accepts connections. */
+/** Starts HAProxy and resolves once its runtime API socket accepts connections. */
 export async function startBalancer(plan: BalancerPlan): Promise<Program> {
   const socket = join(plan.directory, SOCKET_FILE)
   const program = startHaproxy(plan, socket, balancerConfiguration(plan.ports))
@@ -55,7 +55,10 @@ export async function startBalancer(plan: BalancerPlan): Promise<Program> {
   return program
 }
 
-/** Returns the servers for clusters that are not in maintenance, from the HAProxy that was started in `directory`. */
+/**
+ * Returns the backend servers for member clusters, except those in maintenance, from the HAProxy started in
+ * `directory`.
+ */
 export async function readBalancerServers(directory: string): Promise<readonly BalancerServer[]> {
   const socket = connect(join(directory, SOCKET_FILE))
   socket.write('show stat -1 4 -1\n') // 4 selects servers, without frontends and backends.

@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Commands of the system, run to their end. */
+/** Runs external commands to completion. */
 import { spawn } from 'node:child_process'
 import { Fault } from '../src/lib/fault.ts'
 
 export type CommandFault = Fault<{ code: 'commandFailed' }>
 
-/** On Debian `ip` and `nft` live where only root's PATH looks. */
+/** PATH plus the sbin directories, because Debian installs `ip` and `nft` outside a non-root user's PATH. */
 export const SEARCH_PATH = `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin`
 
-/** What the command printed on stdout; throws a CommandFault with its stderr when it fails or is missing. */
+/** Runs a command and returns its stdout. Throws a `CommandError` with its stderr if it fails or is not installed. */
 export async function run(command: readonly string[], input = ''): Promise<string> {
   const [program = '', ...args] = command
   const child = spawn(program, args, { env: { ...process.env, PATH: SEARCH_PATH } })
   const outputs = { stdout: '', stderr: '' }
   child.stdout.setEncoding('utf8').on('data', (text: string) => (outputs.stdout += text))
   child.stderr.setEncoding('utf8').on('data', (text: string) => (outputs.stderr += text))
-  child.stdin.on('error', () => {}) // a command that ends early says why on stderr
+  child.stdin.on('error', () => {}) // Ignore EPIPE: a command that exits early reports the cause on stderr.
   child.stdin.end(input)
   const { promise, resolve } = Promise.withResolvers<string>()
   child.on('error', (error) => resolve(error.message))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the Pods of PowerDNS and HAProxy have in common: keys, an HAProxy with the control port, and an object of the kind Pod. */
+/**
+ * Setup shared by the emulated PowerDNS and HAProxy Pods: keys, an HAProxy that serves the control port, and a Pod
+ * object.
+ */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { makeControlKeys } from '../src/lib/control-keys.ts'
@@ -9,23 +12,26 @@ import type { Host } from './host.ts'
 import { Program } from './program.ts'
 
 export type ControlPlan = Readonly<{
-  /** For its files. */
+  /** Working directory for generated files. */
   directory: string
-  /** The directory with the files of the Secret. */
+  /** Directory that contains the files of the key Secret. */
   keys: string
-  /** Where the control port is. */
+  /** IP address on which the control port listens. */
   podIp: string
-  /** Where it runs; absent: in our network namespace. */
+  /** Host to run on. Defaults to the current network namespace. */
   host?: Host
 }>
 
-/** The settings of the control port, as the chart has them. */
+/** HAProxy configuration for the control port, read from the Helm chart. */
 export const CONTROL_SETTINGS = readFileSync(
   join(import.meta.dirname, '../deploy/helm/metallb/files/control.cfg'),
   'utf8',
 )
 
-/** Writes the files of the Secret, or new keys, as a kubelet mounts them. Returns the directory, for `--control-keys`. */
+/**
+ * Writes the given Secret files, or newly generated keys, as a kubelet would mount them. Returns the directory, for
+ * `--control-keys`.
+ */
 export async function mountControlKeys(directory: string, files?: Readonly<Record<string, string>>): Promise<string> {
   mkdirSync(directory, { recursive: true })
   for (const [name, text] of Object.entries(files ?? (await makeControlKeys()))) {
@@ -34,7 +40,7 @@ export async function mountControlKeys(directory: string, files?: Readonly<Recor
   return directory
 }
 
-/** Starts an HAProxy whose control port leads to `controlled`: an address with a port, or the path of a socket. */
+/** Starts an HAProxy whose control port proxies to `upstream`, which is either address:port or a Unix socket path. */
 export function startHaproxy(plan: ControlPlan, controlled: string, settings: string = CONTROL_SETTINGS): Program {
   const { directory, keys, podIp, host } = plan
   mkdirSync(directory, { recursive: true })
@@ -46,7 +52,7 @@ export function startHaproxy(plan: ControlPlan, controlled: string, settings: st
   return new Program({ name: 'haproxy', command, ...(host && { host }) }, directory)
 }
 
-/** Makes the object by which the fleet controller finds a server, as a Deployment and a kubelet would. */
+/** Creates the ready Pod object through which the fleet controller discovers a DNS or balancer server. */
 export async function showServerPod(client: ApiClient, server: 'dns' | 'balancer', podIP: string): Promise<void> {
   await client.apply({ apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default', namespace: NAMESPACE } })
   const metadata = { name: `${server}-${podIP}`, namespace: NAMESPACE, labels: { 'fleet.metallb.io/server': server } }
@@ -57,7 +63,7 @@ export async function showServerPod(client: ApiClient, server: 'dns' | 'balancer
   await client.patchStatus(pod, { phase: 'Running', podIP, podIPs: [{ ip: podIP }], conditions })
 }
 
-/** The same for a part of the fleet controller that runs without an API server. */
+/** Returns a static list of ready server Pods, for testing a fleet controller component without an API server. */
 export function serversAt(keyDirectory: string, ...hosts: readonly string[]) {
   return { keyDirectory, pods: () => hosts.map((host, index) => ({ name: `server-${index}`, host, isReady: true })) }
 }

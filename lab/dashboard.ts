@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The queries of a Grafana dashboard, with its variables filled in as Grafana does it. */
+/** Extracts the queries of a Grafana dashboard and interpolates their variables as Grafana does. */
 
 type Target = Readonly<{ refId?: string; expr: string; instant?: boolean }>
 export type Panel = Readonly<{
@@ -18,13 +18,13 @@ export type Dashboard = Readonly<{
   panels: readonly Panel[]
 }>
 
-/** Reads a dashboard as it is imported, or as Grafana's API takes it: in a field of its own. */
+/** Parses dashboard JSON, either in import format or wrapped in a `dashboard` field as Grafana's API expects. */
 export function readDashboard(text: string): Dashboard {
   const content: Dashboard | Readonly<{ dashboard: Dashboard }> = JSON.parse(text)
   return 'dashboard' in content ? content.dashboard : content
 }
 
-/** Variables whose values are those of a label, as `label_values(series, label)`. */
+/** Returns the dashboard variables that are defined as `label_values(series, label)`. */
 export function labelQueries({ templating }: Dashboard): { name: string; series: string; label: string }[] {
   return (templating?.list ?? []).flatMap(({ name, query }) => {
     const text = typeof query === 'string' ? query : query.query
@@ -33,7 +33,7 @@ export function labelQueries({ templating }: Dashboard): { name: string; series:
   })
 }
 
-/** Grafana's own variables for a time range of `rangeS` with a point each `stepS`, if metrics are read each `scrapeS`. */
+/** Returns Grafana's built-in time variables for the given time range, step and scrape interval, all in seconds. */
 export function timeVariables({ rangeS, stepS, scrapeS }: Record<'rangeS' | 'stepS' | 'scrapeS', number>): Values {
   const rateS = Math.max(stepS + scrapeS, 4 * scrapeS)
   return { __range: `${rangeS}s`, __interval: `${stepS}s`, __rate_interval: `${rateS}s` }
@@ -41,7 +41,10 @@ export function timeVariables({ rangeS, stepS, scrapeS }: Record<'rangeS' | 'ste
 
 type Values = Readonly<Record<string, string>>
 
-/** Replaces `$name` and `${name}`; `$1` belongs to a regular expression. Throws if a variable has no value. */
+/**
+ * Replaces `$name` and `${name}` in a query, but not regular expression references such as `$1`. Throws if a variable
+ * has no value.
+ */
 export function filledIn(expr: string, values: Values): string {
   return expr.replaceAll(/\$(?:([a-z_]\w*)|\{(\w+)\})/g, (_, plain?: string, braced?: string) => {
     const name = plain ?? braced ?? ''

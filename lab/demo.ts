@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `make demo`: the real programs on a small network, and a client that sees them work. Exit code 0 only if it did. */
+/**
+ * Entry point of `make demo`: runs the real controller and speakers in network namespaces and verifies them from a
+ * client. Exits with 0 only if every step passes.
+ */
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -44,12 +47,15 @@ async function perform(directory: string, { keep, broken, routers }: Options): P
   return ok ? 0 : 1
 }
 
-/** In a user namespace, newer kernels refuse rules that change a packet, such as its time to live. */
+/**
+ * Returns whether this process is in the initial user namespace. In any other, newer kernels reject nftables rules that
+ * modify packet fields such as the TTL.
+ */
 function isRealRoot(): boolean {
   return /^\s*0\s+0\s+4294967295\s*$/.test(readFileSync('/proc/self/uid_map', 'utf8'))
 }
 
-/** Leaves everything running; ends with the sandbox. */
+/** Prints instructions for exploring the network and blocks until the sandbox is stopped. */
 async function stay({ directory, manifests, uplinks }: Stage, ok: boolean): Promise<never> {
   reportOutcome(ok ? 0 : 1)
   const enter = `lab/enter ${basename(directory)}`

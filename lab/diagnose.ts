@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which component to look at when the client did not see what it should, and what is known about it. */
+/** Builds the troubleshooting hints for a failed demo step: which component to check, and its current state. */
 import { TABLE } from './forwarding.ts'
 import type { Host } from './host.ts'
 import { readServices } from './manifests.ts'
@@ -13,7 +13,9 @@ export function lookAtResponder({ speakers }: Stage): string {
   return ['Look at the responder in the speakers:', ...speakers.map((speaker) => speaker.describe())].join('\n    ')
 }
 
-/** The way of a request is: an ARP answer, forwarding on that node, a Pod. Names the first that does not work. */
+/**
+ * Checks each hop of a request (ARP reply, kube-proxy rules on that node, Pod) and describes the first one that fails.
+ */
 export async function lookAlongTheWay(stage: Stage, at: string): Promise<string> {
   const [ip = ''] = at.split(':')
   const answer = await stage.neighbors.ask(ip)

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the speakers of the failover lab read: Nodes, a pool, and Services that have their addresses already. */
+/**
+ * Builds the manifests that speakers read in failover tests: Nodes, a pool, and Services with addresses already
+ * assigned.
+ */
 
 export type ObjectsPlan = Readonly<{
   nodes: readonly Readonly<{ name: string; address: string }>[]
-  /** One Service has each. */
+  /** One Service is created for each address. */
   addresses: readonly string[]
-  /** The node that answers for all of them as long as it can; absent: the election spreads them. */
+  /** Node that announces all addresses while it is eligible. If absent, the election spreads them across nodes. */
   preferred?: string
-  /** Those that the L2Advertisement names. */
+  /** Value of `spec.interfaces` in the L2Advertisement. */
   interfaces?: readonly string[]
-  /** A node that is not ready, and tainted out-of-service. */
+  /** Node that is NotReady and has the out-of-service taint. */
   outOfService?: string
 }>
 
@@ -18,12 +21,14 @@ type Manifest = Readonly<Record<string, unknown>>
 const POOL = ['198.18.0.0/15', '10.0.0.0/8', '2001:db8:1::/64']
 const ROLE = 'example.com/role'
 
-/** So many addresses for Services, 65,536 at most. */
+/** Returns `count` consecutive Service addresses from 198.18.0.0/16 (at most 65,536). */
 export function someAddresses(count: number): string[] {
   return Array.from({ length: count }, (_, index) => `198.18.${index >> 8}.${index & 255}`)
 }
 
-/** One document with all of it, as no controller is there to give addresses. */
+/**
+ * Returns all failover test objects as one JSON List. Service statuses are prefilled, because no controller is running.
+ */
 export function objectsOf({ nodes, addresses, preferred, interfaces, outOfService }: ObjectsPlan): string {
   const items = [
     ...nodes.map(({ name, address }) => ({
@@ -36,7 +41,7 @@ export function objectsOf({ nodes, addresses, preferred, interfaces, outOfServic
   return listOf([...items, ...servicesWith(addresses)])
 }
 
-/** A document with Services alone, one for each address. */
+/** Returns a JSON List with one Service and its EndpointSlice for each address. */
 export function servicesOf(addresses: readonly string[]): string {
   return listOf(servicesWith(addresses))
 }

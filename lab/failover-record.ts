@@ -1,18 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who claimed which address when, as a station heard it; and what follows from that. Times are of CLOCK_MONOTONIC. */
+/**
+ * Records which MAC address claimed which IP address and when, as observed by a client, and derives failover
+ * measurements from that. Times are CLOCK_MONOTONIC.
+ */
 
-/** `answer`: to the station's own question. `told`: an announcement that nobody asked for. */
+/**
+ * An observed ARP packet that maps an IP to a MAC address: a reply to the client's request (`answer`) or a gratuitous
+ * ARP (`told`).
+ */
 export type HeardClaim = Readonly<{ ip: string; mac: string; kind: 'answer' | 'told'; atMs: number }>
 
-/** From and to when, both in milliseconds of CLOCK_MONOTONIC. */
+/** Time interval in CLOCK_MONOTONIC milliseconds. */
 export type Span = Readonly<{ fromMs: number; toMs: number }>
 
-/** CLOCK_MONOTONIC now, in milliseconds. */
+/** Returns the current CLOCK_MONOTONIC time in milliseconds. */
 export function monotonicMs(): number {
   return Number(process.hrtime.bigint()) / 1e6
 }
 
-/** One line of arp-prober; undefined where it is about something else. */
+/** Parses one line of arp-prober output. Returns undefined if the line is not an ARP claim. */
 export function parseClaim(line: string): HeardClaim | undefined {
   const [ip = '', mac = '', kind, ns] = line.split(' ')
   if (ns === undefined || (kind !== 'answer' && kind !== 'told')) return undefined
@@ -28,28 +34,28 @@ export class ClaimsRecord {
     else this.#byAddress.set(claim.ip, [claim])
   }
 
-  /** All claims of an address in the order of their arrival, since a moment. */
+  /** Returns the claims for an address since `sinceMs`, in order of arrival. */
   of(ip: string, sinceMs = 0): readonly HeardClaim[] {
     const claims = this.#byAddress.get(ip) ?? []
     return claims.slice(claims.findLastIndex(({ atMs }) => atMs < sinceMs) + 1)
   }
 
-  /** Who answered last. */
+  /** Returns the most recent ARP reply for an address. */
   latestAnswer(ip: string): HeardClaim | undefined {
     return this.#byAddress.get(ip)?.findLast(isAnswer)
   }
 
-  /** The first answer by another than `mac` since a moment. */
+  /** Returns the first ARP reply since `sinceMs` from a MAC address other than `mac`. */
   firstByAnother(ip: string, mac: string, sinceMs: number): HeardClaim | undefined {
     return this.of(ip, sinceMs).find((claim) => isAnswer(claim) && claim.mac !== mac)
   }
 
-  /** The first claim of any kind by another than `mac` since a moment. */
+  /** Returns the first ARP reply or gratuitous ARP since `sinceMs` from a MAC address other than `mac`. */
   firstClaimByAnother(ip: string, mac: string, sinceMs: number): HeardClaim | undefined {
     return this.of(ip, sinceMs).find((claim) => claim.mac !== mac)
   }
 
-  /** The longest time without an answer in a span: its ends count as answers, so silence at either end counts. */
+  /** Returns the longest gap between ARP replies in a time span, including the gaps at its start and end. */
   longestSilenceMs(ip: string, { fromMs, toMs }: Span): number {
     let longest = 0
     let lastMs = fromMs
@@ -62,14 +68,17 @@ export class ClaimsRecord {
     return Math.max(longest, toMs - lastMs)
   }
 
-  /** The last moment of a span at which somebody claimed the address who is not its owner at the end; null: nobody did. */
+  /** Returns the time of the last claim in the span by a host other than the final owner, or null if there is none. */
   lastDissentMs(ip: string, { fromMs, toMs }: Span): number | null {
     const claims = this.of(ip, fromMs).filter(({ atMs }) => atMs <= toMs)
     const owner = claims.findLast(isAnswer)?.mac
     return claims.findLast(({ mac }) => mac !== owner)?.atMs ?? null
   }
 
-  /** How long in a span two stations claimed the address, each of them within `windowMs` of the other's claim. */
+  /**
+   * Returns how long two hosts both claimed the address in the span, counting alternating claims less than `windowMs`
+   * apart.
+   */
   doublyOwnedMs(ip: string, { fromMs, toMs }: Span, windowMs: number): number {
     let total = 0
     let before: HeardClaim | undefined
@@ -82,7 +91,7 @@ export class ClaimsRecord {
     return total
   }
 
-  /** MAC addresses of all who claimed the address in a span. */
+  /** Returns the MAC addresses of all hosts that claimed the address in the span. */
   claimants(ip: string, { fromMs, toMs }: Span): ReadonlySet<string> {
     return new Set(
       this.of(ip, fromMs)

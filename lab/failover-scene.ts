@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Nodes on one switch, each with a speaker, and a client on each of two ports. Speakers can be started, signalled and
- * replaced, ports pulled, and the switch cut in two. All of it lives in the sandbox that this process is in.
+ * Fixture for L2 failover tests: nodes with one speaker each and two clients on one switch, inside the current sandbox.
+ * Tests can start, signal and replace speakers, take links down and partition the switch.
  */
 import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
@@ -14,44 +14,50 @@ import { buildNetwork, cutSwitch, healSwitch, ISLAND } from './network.ts'
 import { Program } from './program.ts'
 
 export type ScenePlan = Readonly<{
-  /** Files of the sandbox. */
+  /** Working directory of the sandbox. */
   directory: string
-  /** Their names; node-1 to node-3 by default. */
+  /** Node names. Defaults to node-1 to node-3. */
   nodes?: readonly string[]
-  /** Of the Services; 30 by default. */
+  /** Service addresses. Defaults to 30 generated addresses. */
   addresses?: readonly string[]
-  /** The node that answers for all as long as it can. */
+  /** Node that announces all addresses while it is eligible. */
   preferred?: string
-  /** A directory of manifests to read instead of all that. Its Nodes have the names and addresses of the scene's. */
+  /**
+   * Directory of manifests to use instead of the generated ones. Its Nodes must match the fixture's node names and
+   * addresses.
+   */
   example?: string
-  /** What starts `metallb`; the checkout's launcher by default. */
+  /** Command that runs `metallb`. Defaults to bin/metallb of this checkout. */
   launcher?: readonly string[]
 }> &
   Pick<ObjectsPlan, 'interfaces' | 'outOfService'>
 
 export type SpeakerPlan = Readonly<{
-  /** The node that it takes itself for; the host's name by default. */
+  /** Value of `--node-name`. Defaults to the host's name. */
   as?: string
-  /** Its address in the ring; the host's by default. */
+  /** Memberlist bind address. Defaults to the host's address. */
   address?: string
-  /** Without it speakers do not look at each other: every Node counts as alive. */
+  /** If false, the speaker runs without memberlist and treats every Node as alive. */
   isInRing?: boolean
-  /** Directory of the ring's key. */
+  /** Directory that contains the memberlist secret key. */
   secret?: string
-  /** A command that limits what follows it, such as a control group. It does not run in the node's namespaces. */
+  /**
+   * Command prefix that limits the speaker's resources, for example with a cgroup. It runs outside the node's
+   * namespaces.
+   */
   within?: readonly string[]
   /** Keeps /sys/fs/cgroup visible, as in a container. `ip netns exec` hides it. */
   seesCgroups?: boolean
-  /** Further flags of the speaker. */
+  /** Additional speaker flags. */
   flags?: readonly string[]
 }>
 
 const LAUNCHER = [join(import.meta.dirname, '../bin/metallb')]
 const THREE = ['node-1', 'node-2', 'node-3']
-/** With 2,000 Services and a fifth of a processor it takes long. */
+/** Startup is slow with 2,000 Services and a CPU limit of 0.2 cores. */
 const READY_MS = 60_000
 const CLIENTS = ['client', 'visitor']
-/** CAP_NET_RAW is all that a speaker may have, root or not. */
+/** Command prefix that drops all capabilities except CAP_NET_RAW, even for root. */
 const NARROW = ['setpriv', '--bounding-set', '-all,+net_raw', '--inh-caps', '-all,+net_raw']
 
 export class FailoverScene {
@@ -63,7 +69,7 @@ export class FailoverScene {
   readonly #speakers = new Map<string, Program>()
   readonly #started: Program[] = []
 
-  /** `build` makes one. */
+  /** Writes the manifests for existing hosts. Use `build` to create a fixture together with its network. */
   constructor(plan: ScenePlan, hosts: readonly Host[]) {
     const { nodes = THREE, addresses = someAddresses(30), example } = plan
     this.#plan = plan
@@ -81,7 +87,7 @@ export class FailoverScene {
     writeFileSync(join(this.manifests, 'objects.json'), objects)
   }
 
-  /** Network and objects; nobody speaks yet. */
+  /** Creates the network and the manifests, without starting any speaker. */
   static async build(plan: ScenePlan): Promise<FailoverScene> {
     const nodes = (plan.nodes ?? THREE).map((name, index) => hostPlan(name, 11 + index))
     const clients = CLIENTS.map((name, index) => hostPlan(name, 200 + index))
@@ -92,7 +98,7 @@ export class FailoverScene {
     return join(this.#directory, 'manifests')
   }
 
-  /** Further Services, one for each address; once, as they are a file. */
+  /** Adds one Service for each address. Call it only once, because it always writes the same file. */
   add(addresses: readonly string[]): void {
     writeFileSync(join(this.manifests, 'added.json'), servicesOf(addresses))
   }
@@ -103,14 +109,14 @@ export class FailoverScene {
     return host
   }
 
-  /** Its speaker, running or not. */
+  /** Returns the most recently started speaker of a node, whether or not it is still running. */
   speaker(node: string): Program {
     const speaker = this.#speakers.get(node)
     assert(speaker, `there was no speaker on ${node}`)
     return speaker
   }
 
-  /** Where the speaker of the node has its socket. */
+  /** Returns the directory that contains the admin socket of a node's speaker. */
   runDirectoryOf(node: string): string {
     return join(this.#directory, `run-${node}`)
   }
@@ -119,14 +125,14 @@ export class FailoverScene {
     return this.host(node).plan.mac
   }
 
-  /** Starts the node's speaker; resolves when it answers for what it should. */
+  /** Starts a node's speaker and waits until it is ready. */
   async start(node: string, plan: SpeakerPlan = {}): Promise<Program> {
     const speaker = this.launch(node, plan)
     await speaker.said('"msg":"ready"', READY_MS)
     return speaker
   }
 
-  /** Starts a speaker on a host, and does not wait for it. */
+  /** Starts a node's speaker without waiting for it to become ready. */
   launch(node: string, plan: SpeakerPlan = {}): Program {
     const host = this.host(node)
     const name = `${node}-${this.#started.length}`
@@ -142,14 +148,14 @@ export class FailoverScene {
     await Promise.all(this.nodes.map((node) => this.start(node, plan)))
   }
 
-  /** Starts another program on a node, such as a member of the ring that is not ours. Its log is NAME.log. */
+  /** Starts another process on a node, such as a third-party memberlist member. It logs to NAME.log. */
   startOther(node: string, name: string, command: readonly string[]): Program {
     const program = new Program({ name, command, host: this.host(node) }, this.#directory)
     this.#started.push(program)
     return program
   }
 
-  /** The first addresses for which all nodes would stand in an order that begins with these. */
+  /** Returns the first `count` addresses whose election ranking starts with the nodes in `order`. */
   addressesOf(order: readonly string[], count: number): string[] {
     const found = this.addresses.filter((ip) => {
       const ranking = rankingOf({ candidates: this.nodes, ads: [], ip })
@@ -159,22 +165,22 @@ export class FailoverScene {
     return found.slice(0, count)
   }
 
-  /** Pulls a host's cable, or plugs it in again. */
+  /** Sets a host's switch port down or up, which simulates unplugging or reconnecting its cable. */
   async setCable(name: string, state: 'up' | 'down'): Promise<void> {
     await run(['ip', 'link', 'set', name, state])
   }
 
-  /** Moves these hosts' cables to a switch of their own. */
+  /** Partitions the network by moving the given hosts to a separate switch. */
   async cut(names: readonly string[]): Promise<void> {
     await cutSwitch(names)
   }
 
-  /** Joins the two switches by moving the cables back. */
+  /** Heals the partition by moving the given hosts back to the main switch. */
   async heal(names: readonly string[]): Promise<void> {
     await healSwitch(names)
   }
 
-  /** Ends all speakers and removes the network, so that another scene can be built. */
+  /** Kills all started processes and deletes the network, so that another fixture can be built. */
   async dismantle(): Promise<void> {
     for (const program of this.#started) program.signal('SIGKILL')
     await Promise.all(this.#started.map((program) => program.ended()))
@@ -183,7 +189,7 @@ export class FailoverScene {
       ['ip', '-force', '-batch', '-'],
       [...names, ISLAND, 'switch'].map((name) => `link del ${name}`).join('\n'),
     ).catch(() => {
-      // The island is there only while the switch is cut.
+      // The second switch exists only while the network is partitioned.
     })
     await run(['ip', '-batch', '-'], names.map((name) => `netns del ${name}`).join('\n'))
   }

@@ -12,9 +12,9 @@ const http = (...backends: ReturnType<typeof backend>[]): Frontend => ({
 })
 
 const CASES: [string, Frontend[], string[]][] = [
-  ['without a Service nothing is redirected or refused', [], []],
+  ['renderKubeProxyRules generates no DNAT or reject rules without Services', [], []],
   [
-    'a Service with two Pods: in turn, and its other ports are closed',
+    'renderKubeProxyRules balances round-robin across two Pods and rejects other ports',
     [http(backend('10.0.0.1'), backend('10.0.0.2', 8080))],
     [
       'ip daddr 192.0.2.1 tcp dport 80 dnat ip to numgen inc mod 2 map { 0 : 10.0.0.1 . 80, 1 : 10.0.0.2 . 8080 }',
@@ -22,12 +22,12 @@ const CASES: [string, Frontend[], string[]][] = [
     ],
   ],
   [
-    'a Service without Pods: its port is closed too',
+    'renderKubeProxyRules rejects connections to a Service without Pods',
     [http()],
     ['ip daddr { 192.0.2.1 } meta l4proto tcp reject with tcp reset'],
   ],
   [
-    'two Services on one address: a rule each, the address is named once',
+    'renderKubeProxyRules generates two DNAT rules and one reject rule for Services that share an address',
     [http(backend('10.0.0.1')), { ...http(backend('10.0.0.1', 53)), protocol: 'UDP', port: 53 }],
     [
       'ip daddr 192.0.2.1 tcp dport 80 dnat ip to numgen inc mod 1 map { 0 : 10.0.0.1 . 80 }',

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Stands in for kube-proxy: on each node, what arrives for a Service's address goes to one of the Service's Pods.
- * It reads the Services, their EndpointSlices and their assigned addresses, and loads nftables rules made from them.
+ * Emulates kube-proxy: on each node, traffic for a Service address is forwarded to one of the Service's Pods. The
+ * nftables rules are generated from the Services, their EndpointSlices and their assigned addresses.
  */
 import { globSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,13 +11,13 @@ import type { Host } from './host.ts'
 import { type Backend, readServices } from './manifests.ts'
 import { readServiceStatus } from './status.ts'
 
-/** What is sent to `ip:port` goes to one of the backends, in turn. */
+/** A Service address and port whose traffic is distributed round-robin across its backends. */
 export type Frontend = Readonly<{ ip: string; protocol: string; port: number; backends: readonly Backend[] }>
 
 export const TABLE = 'stands_in_for_kube_proxy'
 const POLL_MS = 10
 
-/** Keeps the rules of all nodes in step with the directory of manifests for as long as the process lives. */
+/** Keeps the nftables rules of all nodes in sync with the manifest directory until the process exits. */
 export function startForwarding(nodes: readonly Host[], directory: string): void {
   supervise('forwarding', follow(nodes, directory))
 }
@@ -38,12 +38,15 @@ async function follow(nodes: readonly Host[], directory: string): Promise<never>
 function readFrontends(directory: string): Frontend[] {
   return readServices(directory).flatMap(({ namespace, name, ports }) => {
     const { addresses } = readServiceStatus(directory, namespace, name)
-    // The lab's network is IPv4.
+    // The test network is IPv4-only.
     return addresses.filter((ip) => !ip.includes(':')).flatMap((ip) => ports.map((port) => ({ ip, ...port })))
   })
 }
 
-/** Changes whenever a manifest or a status does: names, inodes (files are replaced whole) and times. */
+/**
+ * Returns a string that changes whenever a manifest or status does. It covers file names, inodes (files are replaced
+ * atomically) and modification times.
+ */
 function fingerprint(directory: string): string {
   const files = globSync(['*.yaml', '.status/services/*.json'], { cwd: directory }).toSorted()
   return files.map((file) => stamp(join(directory, file))).join('\n')
@@ -54,11 +57,11 @@ function stamp(file: string): string {
   return `${file} ${stats?.ino} ${stats?.mtimeMs}`
 }
 
-/** The rules of one node, as one transaction that replaces those before. */
+/** Renders a node's nftables rules as one transaction that replaces the previous rules. */
 export function forwardingRules(frontends: readonly Frontend[]): string {
   const served = frontends.filter(({ backends }) => backends.length > 0)
   const addresses = [...new Set(frontends.map(({ ip }) => ip))].join(', ')
-  // What still has a Service's address after `dnat` was sent to a port that no Service has there.
+  // A packet that still has a Service address after DNAT targets a port that no Service exposes.
   const refused = addresses === '' ? [] : [`ip daddr { ${addresses} } meta l4proto tcp reject with tcp reset`]
   return [
     `add table ip ${TABLE}`,
@@ -66,7 +69,7 @@ export function forwardingRules(frontends: readonly Frontend[]): string {
     `table ip ${TABLE} {`,
     ...chain('to_pods', 'type nat hook prerouting priority dstnat', served.map(toPods)),
     ...chain('no_such_port', 'type filter hook forward priority filter', refused),
-    // The Pod on another node answers to this one, which knows the way back; the client knows no Pods.
+    // Masquerade so that a Pod on another node replies through this node. The client does not know Pod addresses.
     ...chain('way_back', 'type nat hook postrouting priority srcnat', ['ct status dnat masquerade']),
     '}\n',
   ].join('\n')

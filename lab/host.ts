@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One machine on the lab's network: a network namespace, named by `ip netns`. */
+/** A host on the test network, implemented as a named network namespace (`ip netns`). */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { join } from 'node:path'
 import type { Answer, Question } from './agent.ts'
@@ -10,10 +10,10 @@ export type HostPlan = Readonly<{
   /** IPv4 address of eth0, in the network's /24. */
   address: string
   mac: string
-  /** Further addresses, as a node has those of its Pods. */
+  /** Additional addresses on the loopback interface, such as the Pod addresses of a node. */
   ownAddresses: readonly string[]
   routes: readonly Readonly<{ to: string; via: string }>[]
-  /** Kernel settings below net/ipv4. */
+  /** Values of sysctls, keyed by their path under /proc/sys/net/ipv4. */
   settings: Readonly<Record<string, number>>
 }>
 
@@ -34,32 +34,42 @@ export class Host {
     return this.plan.name
   }
 
-  /** Runs a command in the host to its end; see command.ts. */
+  /**
+   * Runs a command to completion in the host's namespace and returns its stdout. Throws a `CommandError` on failure.
+   */
   async run(command: readonly string[], input?: string): Promise<string> {
     return await run(['ip', 'netns', 'exec', this.name, ...command], input)
   }
 
-  /** Starts a program in the host, both outputs to a pipe or an open file. It lives as long as the sandbox. */
+  /**
+   * Spawns a process in the host's namespace, with stdout and stderr sent to a pipe or file descriptor. It is killed
+   * when the sandbox exits.
+   */
   spawn(command: readonly string[], output: 'pipe' | number): ChildProcess {
     return spawn('ip', ['netns', 'exec', this.name, ...command], { stdio: ['ignore', output, output] })
   }
 
-  /** GET as a program on this host would do it, on a connection of its own. */
+  /** Sends an HTTP GET request from this host over a new connection. */
   async fetch(url: string, timeoutMs = 250): Promise<Answer> {
     return await this.#ask({ type: 'fetch', url, timeoutMs })
   }
 
-  /** Starts a download, unless it runs. When so many more bytes have come, the answer has the number of all. */
+  /**
+   * Starts a download if it is not running, and resolves with the total byte count once `moreBytes` more have arrived.
+   */
   async download(url: string, moreBytes: number): Promise<Answer> {
     return await this.#ask({ type: 'download', url, moreBytes })
   }
 
-  /** Makes the host's kernel resolve an address of its link. */
+  /** Makes the host's kernel send an ARP request for an on-link address. */
   async poke(ip: string): Promise<Answer> {
     return await this.#ask({ type: 'poke', ip })
   }
 
-  /** Ends what `fetch` and `poke` have started, without which this process would not end by itself. */
+  /**
+   * Stops the agent process that serves this host's network requests, which would otherwise keep the test process
+   * alive.
+   */
   dismiss(): void {
     if (this.#agent?.connected === true) this.#agent.disconnect()
     this.#agent = undefined

@@ -16,12 +16,12 @@ const NAMED = '[{name: a, port: 80}, {name: b, port: 53, protocol: UDP}]'
 
 const CASES: [string, string[], { protocol: string; port: number; backends: object[] }[] | undefined][] = [
   [
-    'the one port needs no name',
+    'readServices matches a single unnamed port',
     [service('[{port: 80}]'), slice('[{port: 8080}]', true)],
     [{ protocol: 'TCP', port: 80, backends: [pod(8080)] }],
   ],
   [
-    'several ports are told apart by their names',
+    'readServices matches multiple ports by name',
     [service(NAMED), slice('[{name: b, port: 5353}, {name: a, port: 8080}]', null)],
     [
       { protocol: 'TCP', port: 80, backends: [pod(8080)] },
@@ -29,18 +29,22 @@ const CASES: [string, string[], { protocol: string; port: number; backends: obje
     ],
   ],
   [
-    'a Pod that is not ready gets nothing',
+    'readServices excludes a Pod that is not ready',
     [service('[{port: 80}]'), slice('[{port: 80}]', false)],
     [{ protocol: 'TCP', port: 80, backends: [] }],
   ],
   [
-    'a slice of another namespace belongs to another Service',
+    'readServices ignores an EndpointSlice in another namespace',
     [service('[{port: 80}]'), slice('[{port: 80}]', true, 'shop')],
     [{ protocol: 'TCP', port: 80, backends: [] }],
   ],
-  ['a Service of another type has no address to forward', [service('[{port: 80}]', 'ClusterIP')], undefined],
   [
-    'an endpoint without a Pod is named by its address',
+    'readServices ignores a Service that is not of type LoadBalancer',
+    [service('[{port: 80}]', 'ClusterIP')],
+    undefined,
+  ],
+  [
+    'readServices names an endpoint without a targetRef after its address',
     [
       service('[{port: 80}]'),
       '{kind: EndpointSlice, metadata: {name: web-1, labels: {kubernetes.io/service-name: web}}, ports: [{port: 80}], endpoints: [{addresses: [10.0.0.1], nodeName: node-1}]}',
@@ -48,7 +52,7 @@ const CASES: [string, string[], { protocol: string; port: number; backends: obje
     [{ protocol: 'TCP', port: 80, backends: [{ ...pod(80), pod: '10.0.0.1' }] }],
   ],
   [
-    'objects that lack what they need are left out',
+    'readServices skips objects with missing required fields',
     [
       service('[{port: 80}]'),
       '{kind: EndpointSlice}',
@@ -58,7 +62,7 @@ const CASES: [string, string[], { protocol: string; port: number; backends: obje
     [{ protocol: 'TCP', port: 80, backends: [] }],
   ],
   [
-    'what is no YAML is left out',
+    'readServices skips invalid YAML',
     ['{kind: Service', service('[{port: 80}]')],
     [{ protocol: 'TCP', port: 80, backends: [] }],
   ],
@@ -72,7 +76,7 @@ for (const [name, documents, ports] of CASES) {
   })
 }
 
-test('a file is put into the directory under its own name', (context) => {
+test('applyManifestFile copies a manifest into the watched directory', (context) => {
   const parent = mkdtempSync(join(tmpdir(), 'lab-manifests-'))
   context.after(() => rmSync(parent, { recursive: true }))
   const source = join(parent, 'web.yaml')

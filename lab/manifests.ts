@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The directory of manifests that the programs of a run read, and what of it the lab itself needs to know. */
+/**
+ * Manages the manifest directory that the controller and speakers watch, and reads Services and their backends from it.
+ */
 import { copyFileSync, globSync, renameSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
@@ -8,12 +10,12 @@ import { readText } from './read-text.ts'
 
 export type Backend = Readonly<{ pod: string; node: string; ip: string; port: number }>
 export type ServicePort = Readonly<{ protocol: string; port: number; backends: readonly Backend[] }>
-/** A Service of type LoadBalancer with the ready Pods behind each port. */
+/** A Service of type LoadBalancer, with the ready Pods behind each port. */
 export type LabService = Readonly<{ namespace: string; name: string; ports: readonly ServicePort[] }>
 
 const SERVICE_LABEL = 'kubernetes.io/service-name'
 
-/** Puts a copy of the file into the directory, at once and whole, as `kubectl apply -f` would. */
+/** Atomically copies a manifest into the watched directory. This is the equivalent of `kubectl apply -f`. */
 export function apply(file: string, directory: string): void {
   const incoming = `${directory}.incoming`
   copyFileSync(file, incoming)
@@ -25,8 +27,8 @@ export function remove(name: string, directory: string): void {
 }
 
 /**
- * All LoadBalancer Services of these directories. Whoever looks around in a lab that was kept may put anything there: what
- * is no such object is left out, and the programs report it.
+ * Returns all LoadBalancer Services in the directories. Invalid documents, which a user may add while the demo keeps
+ * running, are skipped; the controller and speakers report them.
  */
 export function readServices(...directories: readonly string[]): LabService[] {
   const manifests = directories.flatMap(readManifests)
@@ -60,7 +62,10 @@ function belongsTo(slice: unknown, service: unknown): boolean {
   )
 }
 
-/** A port of a Service and of its slices are the same when they have the same name; a single one needs none. */
+/**
+ * Returns the ready backends of an EndpointSlice for a Service port. Ports are matched by name, and a single port may
+ * be unnamed.
+ */
 function backendsOf(slice: unknown, portName: string): Backend[] {
   const port = fieldAt(
     listAt(slice, 'ports').find((one) => textAt(one, 'name') === portName),
@@ -70,7 +75,7 @@ function backendsOf(slice: unknown, portName: string): Backend[] {
   const ready = listAt(slice, 'endpoints').filter((endpoint) => fieldAt(endpoint, 'conditions', 'ready') !== false)
   return ready.flatMap((endpoint) =>
     listAt(endpoint, 'addresses').map((ip) => ({
-      pod: textAt(endpoint, 'targetRef', 'name') || String(ip), // one that somebody wrote by hand names no Pod
+      pod: textAt(endpoint, 'targetRef', 'name') || String(ip), // A hand-written endpoint has no targetRef.
       node: textAt(endpoint, 'nodeName'),
       ip: String(ip),
       port,

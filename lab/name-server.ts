@@ -1,28 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A real PowerDNS, from Debian's package, with the settings that it has in the chart. */
+/** Runs a real PowerDNS (the Debian package) with the configuration from the Helm chart. */
 import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Host } from './host.ts'
 import { Program } from './program.ts'
 
 export type NameServerPlan = Readonly<{
-  /** For its files. What an earlier run left there is used again. */
+  /** Working directory. Data from an earlier run is reused. */
   directory: string
-  /** Where it answers DNS. */
+  /** IP address on which DNS is served. */
   address: string
   port: number
-  /** Of its HTTP API, on 127.0.0.1. `startHaproxy` opens a control port for it. */
+  /** Port of the HTTP API on 127.0.0.1. `startHaproxy` exposes it through a control port. */
   apiPort: number
-  /** The directory with pdns.conf, which has the API key. */
+  /** Directory that contains the pdns.conf with the API key. */
   keys: string
-  /** Where it runs; absent: in our network namespace. */
+  /** Host to run on. Defaults to the current network namespace. */
   host?: Host
 }>
 
 const SETTINGS = join(import.meta.dirname, '../deploy/helm/metallb/files/pdns.conf')
 const READY = 'Creating backend connection for TCP'
 
-/** Resolves when it answers. */
+/** Starts PowerDNS and resolves once it serves queries. */
 export async function startNameServer(plan: NameServerPlan): Promise<Program> {
   const { directory, address, port, apiPort, keys, host } = plan
   mkdirSync(directory, { recursive: true })

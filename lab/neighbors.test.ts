@@ -5,23 +5,35 @@ import { parseSighting } from './neighbors.ts'
 
 const MAC = '02:00:00:00:00:12'
 
-// Lines as iproute2 6.1 prints them.
+// Sample output of iproute2 6.1.
 const CASES: [string, string, { ip: string; mac: string; state: string } | undefined][] = [
-  ['an answer', `192.0.2.1 dev eth0 lladdr ${MAC} REACHABLE`, { ip: '192.0.2.1', mac: MAC, state: 'REACHABLE' }],
-  ['an announcement', `192.0.2.1 dev eth0 lladdr ${MAC} STALE `, { ip: '192.0.2.1', mac: MAC, state: 'STALE' }],
-  ['nobody answered', '192.0.2.1 dev eth0  FAILED', { ip: '192.0.2.1', mac: '', state: 'FAILED' }],
   [
-    'an entry removed',
+    'parseNeighborEvent parses a REACHABLE entry (ARP reply)',
+    `192.0.2.1 dev eth0 lladdr ${MAC} REACHABLE`,
+    { ip: '192.0.2.1', mac: MAC, state: 'REACHABLE' },
+  ],
+  [
+    'parseNeighborEvent parses a STALE entry (gratuitous ARP)',
+    `192.0.2.1 dev eth0 lladdr ${MAC} STALE `,
+    { ip: '192.0.2.1', mac: MAC, state: 'STALE' },
+  ],
+  [
+    'parseNeighborEvent parses a FAILED entry without a MAC address',
+    '192.0.2.1 dev eth0  FAILED',
+    { ip: '192.0.2.1', mac: '', state: 'FAILED' },
+  ],
+  [
+    'parseNeighborEvent parses a deleted entry',
     `Deleted 192.0.2.1 dev eth0 lladdr ${MAC} STALE`,
     { ip: '192.0.2.1', mac: MAC, state: 'DELETED' },
   ],
   [
-    'an entry with a flag',
+    'parseNeighborEvent parses an entry with the router flag',
     `192.0.2.1 dev eth0 lladdr ${MAC} router STALE`,
     { ip: '192.0.2.1', mac: MAC, state: 'STALE' },
   ],
   ['IPv6', `fe80::1 dev eth0 lladdr ${MAC} REACHABLE`, undefined],
-  ['an empty line', '', undefined],
+  ['parseNeighborEvent ignores an empty line', '', undefined],
 ]
 for (const [name, line, sighting] of CASES) {
   test(name, () => assert.deepEqual(parseSighting(line, 7), sighting && { ...sighting, atMs: 7 }))

@@ -1,19 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a host's kernel learns about its link: its neighbour table, followed as it changes (`ip monitor neigh`).
+ * Monitors a host's neighbor table (ARP cache) with `ip monitor neigh`.
  *
- * The kernel says how it learned a MAC address: an answer to its own question makes the entry REACHABLE (RFC 4861's
- * word, used for ARP too), a gratuitous announcement only STALE. So an answer cannot be mistaken for an announcement.
+ * The entry state shows how the kernel learned a MAC address: a reply to its ARP request makes the entry REACHABLE (an
+ * RFC 4861 state that Linux also uses for ARP), whereas a gratuitous ARP only makes it STALE. Replies and announcements
+ * are therefore distinguishable.
  */
 import assert from 'node:assert/strict'
 import { createInterface } from 'node:readline'
 import type { Host } from './host.ts'
 import { type Otherwise, until } from './wait.ts'
 
-/** What the kernel noted: its word for the state, or DELETED; `mac` is '' while it knows none. */
+/**
+ * A change in the kernel's neighbor table. `state` is the kernel's state name or DELETED, and `mac` is empty if
+ * unresolved.
+ */
 export type Sighting = Readonly<{ ip: string; mac: string; state: string; atMs: number }>
 
-/** Nobody in the lab has this address; it only proves that the monitor listens. */
+/** Unused address that is added to the neighbor table only to verify that the monitor is running. */
 const SENTINEL = { ip: '192.168.1.254', mac: '02:00:00:00:ff:ff' }
 
 export class Neighbors {
@@ -24,7 +28,7 @@ export class Neighbors {
     this.#host = host
   }
 
-  /** Starts to listen; resolves when the kernel's changes arrive. */
+  /** Starts the monitor and resolves once it receives neighbor table events. */
   async start(): Promise<void> {
     const monitor = this.#host.spawn(['ip', 'monitor', 'neigh'], 'pipe')
     assert(monitor.stdout)
@@ -34,7 +38,7 @@ export class Neighbors {
     })
     await until(
       async () => {
-        await this.#forgetQuietly(SENTINEL.ip) // only a change is reported
+        await this.#forgetQuietly(SENTINEL.ip) // The kernel reports only changes.
         await this.#host.run(['ip', 'neigh', 'add', SENTINEL.ip, 'lladdr', SENTINEL.mac, 'dev', 'eth0'])
         return this.#sightings.length > 0 ? true : undefined
       },
@@ -42,22 +46,22 @@ export class Neighbors {
     )
   }
 
-  /** A place in the record, to ask later what came after it. */
+  /** Returns the current position in the event log, for querying later events. */
   mark(): number {
     return this.#sightings.length
   }
 
-  /** Waits until the host was told an address that it had not asked for since `mark`. */
+  /** Waits for a gratuitous ARP for the address, received after `mark`. */
   async announced(ip: string, mark: number, otherwise: Otherwise): Promise<Sighting> {
     return await until(() => this.announcement(ip, mark), otherwise)
   }
 
-  /** The first time since `mark` that the host was told an address that it had not asked for. */
+  /** Returns the first gratuitous ARP for the address received after `mark`, if any. */
   announcement(ip: string, mark: number): Sighting | undefined {
     return this.#since(ip, mark).find(({ state }) => state === 'STALE')
   }
 
-  /** Asks who has an address: the answer that came to this host, or null when nobody answered three questions. */
+  /** Resolves an address by ARP. Returns the reply, or null if three requests got no reply. */
   async ask(ip: string): Promise<Sighting | null> {
     const silent = () => `${this.#host.name} asked who has ${ip}, and its kernel came to no verdict.`
     return await until(async () => {
@@ -68,13 +72,13 @@ export class Neighbors {
     }, silent)
   }
 
-  /** MAC addresses of all who claimed an address since `mark`. */
+  /** Returns the MAC addresses of all hosts that claimed the address after `mark`. */
   claimants(ip: string, mark: number): Set<string> {
     const macs = this.#since(ip, mark).map(({ mac }) => mac)
     return new Set(macs.filter((mac) => mac !== ''))
   }
 
-  /** When, since `mark`, packets for an address began to go to another MAC address. */
+  /** Returns the times after `mark` at which the address was mapped to a different MAC address. */
   moves(ip: string, mark: number): number[] {
     const known = this.#sightings.filter((sighting) => sighting.ip === ip && sighting.mac !== '')
     const later = new Set(this.#sightings.slice(mark))
@@ -83,8 +87,8 @@ export class Neighbors {
   }
 
   /**
-   * Empties the entry. Its end is announced too, after all that was said before: what follows is news, and may be there
-   * already when somebody else on this host asks at the same time.
+   * Deletes the neighbor entry and returns the log position after the deletion. Events are ordered, so all later ones
+   * are new. Some may already be present if another caller on this host resolves the address concurrently.
    */
   async #forget(ip: string): Promise<number> {
     const mark = this.mark()
@@ -104,7 +108,7 @@ export class Neighbors {
   async #forgetQuietly(ip: string): Promise<boolean> {
     return await this.#host.run(['ip', 'neigh', 'del', ip, 'dev', 'eth0']).then(
       () => true,
-      () => false, // there was no such entry
+      () => false, // The entry did not exist.
     )
   }
 
@@ -113,14 +117,17 @@ export class Neighbors {
   }
 }
 
-/** What a question ends with. STALE is an announcement that came in between: undefined, ask again. */
+/**
+ * Maps each final neighbor state to the result of an ARP lookup. STALE means that a gratuitous ARP arrived first, and
+ * undefined causes a retry.
+ */
 const VERDICTS: Readonly<Record<string, (heard: Sighting) => Sighting | null | undefined>> = {
   REACHABLE: (heard) => heard,
   FAILED: () => null,
   STALE: () => undefined,
 }
 
-/** One line of `ip monitor neigh`; undefined when it is about something else. */
+/** Parses one line of `ip monitor neigh`. Returns undefined if it is not an IPv4 neighbor event. */
 export function parseSighting(line: string, atMs: number): Sighting | undefined {
   const [, deleted, ip = '', mac = '', state = ''] = LINE.exec(line) ?? []
   if (ip === '') return undefined

@@ -1,18 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One switch (a bridge) and hosts that are plugged into it by a cable (a veth pair) with eth0 at their end. */
+/**
+ * Builds the test network: one switch (a Linux bridge) and hosts attached to it by veth pairs, named eth0 on the host
+ * side.
+ */
 import { run } from './command.ts'
 import { Host, type HostPlan } from './host.ts'
 
 const SWITCH = 'switch'
 export const ISLAND = 'island'
 
-/** Builds the network in the current network namespace, which is the switch's own. Needs CAP_NET_ADMIN in it. */
+/**
+ * Creates the switch in the current network namespace and attaches the hosts. Requires CAP_NET_ADMIN in that namespace.
+ */
 export async function buildNetwork(plans: readonly HostPlan[]): Promise<Host[]> {
   await run(['ip', '-batch', '-'], bridge(SWITCH))
   return await addHosts(plans)
 }
 
-/** Plugs further hosts into the switch. */
+/** Creates additional hosts and attaches them to the switch. */
 export async function addHosts(plans: readonly HostPlan[]): Promise<Host[]> {
   await run(['sh', '-c', plans.map(({ name }) => `ip netns add ${name}`).join(' && ')])
   await run(['ip', '-batch', '-'], plans.map(cable).join('\n'))
@@ -20,20 +25,20 @@ export async function addHosts(plans: readonly HostPlan[]): Promise<Host[]> {
   return plans.map((plan) => new Host(plan))
 }
 
-/** Cuts the switch in two, by moving these hosts' cables to a switch of their own. */
+/** Partitions the network by moving the given hosts to a second switch. */
 export async function cutSwitch(names: readonly string[]): Promise<void> {
   const moves = names.map((name) => `link set ${name} master ${ISLAND}`)
   await run(['ip', '-batch', '-'], [bridge(ISLAND), ...moves].join('\n'))
 }
 
-/** Joins the two switches by moving the cables back. */
+/** Heals the partition by moving the given hosts back to the main switch. */
 export async function healSwitch(names: readonly string[]): Promise<void> {
   const moves = names.map((name) => `link set ${name} master ${SWITCH}`)
   await run(['ip', '-batch', '-'], [...moves, `link del ${ISLAND}`].join('\n'))
 }
 
 function bridge(name: string): string {
-  // mcast_snooping would swallow multicast until a querier shows up, and there is none.
+  // Multicast snooping is disabled because it would drop multicast until a querier appears, and this network has none.
   return `link add ${name} type bridge stp_state 0 mcast_snooping 0\nlink set ${name} up`
 }
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What routers show, and what the speakers say of them. Each question waits until its answer is there; see observe.ts. */
+/**
+ * Waits for BGP state on the routers and for the speakers' view of their peers. Each function polls until its condition
+ * holds.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Page } from './backends.ts'
 import { run } from './command.ts'
@@ -9,15 +12,15 @@ import { OWN_AS } from './uplink-plans.ts'
 import type { Uplink } from './uplinks.ts'
 import { type Otherwise, until } from './wait.ts'
 
-/** A session may have to be dialled twice, and the machine may be busy. */
+/** Allows for a second connection attempt and for a busy machine. */
 const PATIENCE_MS = 10_000
-/** A question to a router costs a process. */
+/** Each router query spawns a process, so polling is slow. */
 const PAUSE_MS = 50
 
-/** What a speaker says of a router. */
+/** BGP and BFD state of a peer as reported by a speaker, with the last error. */
 export type PeerState = Readonly<{ state: string; bfd: string; why: string }>
 
-/** Waits until the router has a session with every node, and BFD is up beside each. */
+/** Waits until the router has an established BGP session and a BFD session with every node. */
 export async function sessionsUp({ nodes, speakers }: Stage, uplink: Uplink): Promise<void> {
   let last = ''
   const isSo = async (): Promise<true | undefined> => {
@@ -39,7 +42,7 @@ export async function sessionsUp({ nodes, speakers }: Stage, uplink: Uplink): Pr
   )
 }
 
-/** The router's paths to a prefix, once they are as expected. */
+/** Waits until the router's paths for a prefix satisfy the predicate, and returns them. */
 export async function pathsAt(
   uplink: Uplink,
   prefix: string,
@@ -57,9 +60,9 @@ export async function pathsAt(
   )
 }
 
-/** As the router shows it: `AS path 64500, med 50, communities 64500:100`. */
+/** Formats the attributes of a path, for example `AS path 64500, med 50, communities 64500:100`. */
 export function describePath({ plan }: Uplink, { asPath, med, localPref, communities }: SeenRoute): string {
-  // It is not on the wire between two ASs: a router of another one shows what it has made of the rest.
+  // LOCAL_PREF is not sent over eBGP, so an external router shows a value that it assigned locally.
   const maker = plan.asn === OWN_AS ? '' : ' of its own'
 
   return [
@@ -70,7 +73,7 @@ export function describePath({ plan }: Uplink, { asPath, med, localPref, communi
   ].join(', ')
 }
 
-/** Waits until the router's kernel forwards a prefix to so many next hops. */
+/** Waits until the router's kernel has `count` next hops for a prefix. */
 export async function forwarding(uplink: Uplink, prefix: string, count: number): Promise<void> {
   let last: readonly string[] = []
   await slowly(
@@ -83,7 +86,7 @@ export async function forwarding(uplink: Uplink, prefix: string, count: number):
   )
 }
 
-/** What the speaker of a node says of a router, once it is as expected. */
+/** Waits until a node's speaker reports a state for the router that satisfies the predicate, and returns it. */
 export async function peerOf(
   { manifests }: Stage,
   [node, router]: readonly [string, string],
@@ -108,12 +111,15 @@ function peerIn(text: string): PeerState | undefined {
   return peer && { state: peer.state, bfd: peer.bfd?.state ?? 'none', why: peer.lastError?.why ?? '' }
 }
 
-/** The node that a request came in by: Pods of other nodes see that node's address, Pods of its own the client's. */
+/**
+ * Returns the node through which a request entered the cluster. Pods on other nodes see that node's address, and local
+ * Pods see the client's.
+ */
 export function entranceOf({ nodes }: Stage, { client, node }: Page): string {
   return nodes.find(({ plan }) => plan.address === client)?.name ?? node
 }
 
-/** The router that the client would send a packet for this address to. */
+/** Returns the name of the router that the client uses as its next hop for an address. */
 export async function gatewayOf({ client, uplinks }: Stage, address: string): Promise<string> {
   const routes: { gateway?: string }[] = JSON.parse(await client.run(['ip', '-j', 'route', 'get', address]))
   return uplinks.find(({ plan }) => plan.cable?.router === routes[0]?.gateway)?.name ?? 'nobody'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the client sees. Each question waits until its answer is there; when the answer does not come, the sentence
- * says so and names the component whose work it is, after a look at those before it in the chain.
+ * Waits for Service state as seen by the client. Each function polls until its condition holds. On timeout, it checks
+ * the components along the request path and names the responsible one in the error.
  */
 import type { Page } from './backends.ts'
 import { lookAlongTheWay, lookAtController, lookAtForwarding, lookAtResponder } from './diagnose.ts'
@@ -11,7 +11,7 @@ import { DEADLINE_MS, until } from './wait.ts'
 
 const PATIENCE = `in ${DEADLINE_MS / 1000} s`
 
-/** The address that the controller wrote into a Service of namespace default. */
+/** Waits until the controller assigns an address to a Service in the default namespace, and returns it. */
 export async function addressOf(stage: Stage, service: string): Promise<string> {
   return await until(
     () => readServiceStatus(stage.manifests, 'default', service).addresses[0],
@@ -19,7 +19,7 @@ export async function addressOf(stage: Stage, service: string): Promise<string> 
   )
 }
 
-/** What tells a user why a Service has no address: its condition, and the event that `kubectl describe` shows. */
+/** Waits for the condition and the Warning event that explain why a Service has no address, and returns both. */
 export async function refusalOf(
   stage: Stage,
   service: string,
@@ -36,7 +36,9 @@ export async function refusalOf(
   )
 }
 
-/** Who tells the client of an address without being asked. */
+/**
+ * Waits until the client receives a gratuitous ARP for the address after `mark`, and returns the sender's MAC address.
+ */
 export async function announcerOf(stage: Stage, ip: string, mark: number): Promise<string> {
   const { mac } = await stage.neighbors.announced(
     ip,
@@ -46,7 +48,7 @@ export async function announcerOf(stage: Stage, ip: string, mark: number): Promi
   return mac
 }
 
-/** Who answers the client's question for an address. */
+/** Waits until a node replies to the client's ARP request, and returns its MAC address. */
 export async function answererOf(stage: Stage, ip: string): Promise<string> {
   const { mac } = await until(
     async () => (await stage.neighbors.ask(ip)) ?? undefined,
@@ -55,7 +57,7 @@ export async function answererOf(stage: Stage, ip: string): Promise<string> {
   return mac
 }
 
-/** Resolves when the client asks for an address and nobody answers. */
+/** Waits until the client's ARP requests for the address get no reply. */
 export async function silence(stage: Stage, ip: string): Promise<void> {
   let answerer = ''
   await until(
@@ -68,7 +70,7 @@ export async function silence(stage: Stage, ip: string): Promise<void> {
   )
 }
 
-/** The page that the client gets at `ip:port`, once it is the one expected. */
+/** Requests `ip:port` from the client until a Pod's response satisfies the predicate, and returns that response. */
 export async function pageAt(stage: Stage, at: string, expected: (page: Page) => boolean = () => true): Promise<Page> {
   let last = ''
   return await until(
@@ -84,7 +86,7 @@ export async function pageAt(stage: Stage, at: string, expected: (page: Page) =>
   )
 }
 
-/** Resolves when the client's connection to `ip:port` is refused. */
+/** Waits until the client's connections to `ip:port` are refused. */
 export async function refusedAt(stage: Stage, at: string): Promise<void> {
   let last = ''
   await until(

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A story is played step by step: each says what happens as it happens, and what was seen at its end. */
+/** Runs a demo scenario step by step. Each step logs its progress and returns a summary of what it observed. */
 import { Fault } from '../src/lib/fault.ts'
 import type { Row } from './table.ts'
 
-/** Prints a line of the story with the time it happened at. */
+/** Prints one line of demo output, prefixed with the elapsed time. */
 export type Tell = (line: string) => void
 
-/** Resolves to what was seen; throws NotObserved when it did not. */
+/** One step of a demo. It resolves to a summary of what it observed, and throws if an expectation is not met. */
 export type Step<Scene> = Readonly<{ name: string; play(scene: Scene, tell: Tell): Promise<string> }>
 
-/** Plays the steps in their order. After one that fails the rest is not tried: it would build on it. */
+/**
+ * Runs the steps in order and returns one result row per step. Steps after a failure are skipped, because they depend
+ * on it.
+ */
 export async function play<Scene>(story: readonly Step<Scene>[], scene: Scene, tell: Tell): Promise<Row[]> {
   const rows: Row[] = []
   for (const step of story) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A program of the run: its process, and what it wrote into its log. */
+/** Runs a child process whose output is captured in a log file. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { openSync } from 'node:fs'
@@ -11,13 +11,13 @@ import { DEADLINE_MS, notObserved, until } from './wait.ts'
 export type ProgramPlan = Readonly<{
   name: string
   command: readonly string[]
-  /** Where it runs; absent: on the switch, as a machine of its own would. */
+  /** Host to run on. Defaults to the switch's network namespace. */
   host?: Host
 }>
 
-/** The process states of proc(5) that matter here. */
+/** Descriptions of the relevant process states from proc(5). */
 const STATES: Readonly<Record<string, string>> = { T: 'is stopped', Z: 'has ended', '': 'has ended' }
-/** A program that has ended may explain it in more than one line. */
+/** Number of log lines shown for an exited process, whose error may span several lines. */
 const LAST_LINES = 12
 
 export class Program {
@@ -25,7 +25,7 @@ export class Program {
   readonly #log: string
   readonly #child: ChildProcess
 
-  /** Starts it. What it says goes to `DIRECTORY/NAME.log`. */
+  /** Starts the process, with stdout and stderr written to `DIRECTORY/NAME.log`. */
   constructor({ name, command, host }: ProgramPlan, directory: string) {
     this.name = name
     this.#log = join(directory, `${name}.log`)
@@ -34,7 +34,7 @@ export class Program {
     this.#child = host ? host.spawn(command, log) : spawn(program, args, { stdio: ['ignore', log, log] })
   }
 
-  /** Resolves when its log holds the word it says when it is ready; throws NotObserved when it ends before. */
+  /** Waits until the log contains `text`. Throws on timeout or if the process exits first. */
   async said(word: string, patienceMs: number = DEADLINE_MS): Promise<void> {
     const silent = () => `${this.name} did not say ${word} after its start. ${this.describe()}`
     await until(
@@ -52,7 +52,7 @@ export class Program {
     this.#child.kill(signal)
   }
 
-  /** Of the process, as proc(5) counts; 0 where it could not be started. */
+  /** Process ID, or 0 if the process could not be started. */
   get pid(): number {
     return this.#child.pid ?? 0
   }
@@ -61,13 +61,13 @@ export class Program {
     return this.#child.exitCode !== null || this.#child.signalCode !== null
   }
 
-  /** Resolves when it has ended, to its exit status; null: by a signal. */
+  /** Waits for the process to exit. Returns its exit code, or null if it was killed by a signal. */
   async ended(): Promise<number | null> {
     if (!this.hasEnded) await once(this.#child, 'exit')
     return this.#child.exitCode
   }
 
-  /** For somebody who has to look at it: is it running, and what did it say last. */
+  /** Returns the process state and the tail of its log, for error messages. */
   describe(): string {
     const lines = this.log.trimEnd().split('\n')
     const state = this.#state()
@@ -75,7 +75,7 @@ export class Program {
     return `${this.name} ${state}; its last words in ${this.#log}: ${last === '' ? 'none' : last}`
   }
 
-  /** All that it has written so far. */
+  /** The entire output of the process so far. */
   get log(): string {
     return readText(this.#log) ?? ''
   }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A real Prometheus, from Debian's package: it reads metrics as the configuration says, judges rules and answers queries. */
+/**
+ * Runs a real Prometheus (the Debian package) that scrapes the configured targets, evaluates rules and serves queries.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Program } from './program.ts'
 
-/** Numbers are as Prometheus counts: seconds since 1970, and the text of a float. */
+/** A sample in the format of the Prometheus HTTP API: Unix time in seconds and the value as a string. */
 type Point = readonly [atS: number, value: string]
 export type Series = Readonly<{ metric: Readonly<Record<string, string>>; values: readonly Point[] }>
 export type Alert = Readonly<{
@@ -13,18 +15,21 @@ export type Alert = Readonly<{
   state: 'pending' | 'firing'
 }>
 export type PrometheusPlan = Readonly<{
-  /** An empty directory for its files. */
+  /** Empty working directory. */
   directory: string
   port: number
-  /** Where it listens; the default is 127.0.0.1. */
+  /** Listen address. Defaults to 127.0.0.1. */
   address?: string
-  /** Content of prometheus.yml; JSON is YAML, too. */
+  /** Content of prometheus.yml. It is written as JSON, which is valid YAML. */
   config: object
 }>
 
 const READY = 'Server is ready to receive web requests'
 
-/** Resolves when it answers queries. It runs in our network namespace; its first reading is up to 5 s later. */
+/**
+ * Starts Prometheus in the current network namespace and resolves once it serves queries. The first scrape follows
+ * within 5 s.
+ */
 export async function startPrometheus({ directory, port, config, ...plan }: PrometheusPlan): Promise<Prometheus> {
   const file = join(directory, 'prometheus.yml')
   const data = join(directory, 'data')
@@ -48,8 +53,8 @@ export class Prometheus {
   }
 
   /**
-   * What a panel of a dashboard gets for `expr` now, or at another time, in seconds since 1970. Throws with Prometheus'
-   * own words if it cannot be computed.
+   * Runs an instant query at `atS` (Unix seconds, default now). Throws with Prometheus's error message if the query
+   * fails.
    */
   async query(expr: string, atS?: number): Promise<Series[]> {
     const { result } = await this.#get<{ result: { metric: Series['metric']; value: Point }[] }>('query', {
@@ -59,19 +64,19 @@ export class Prometheus {
     return result.map(({ metric, value }) => ({ metric, values: [value] }))
   }
 
-  /** The same for a time, a value each `stepS`; times are in seconds since 1970. */
+  /** Runs a range query with one sample every `stepS` seconds. Start and end are Unix seconds. */
   async range(expr: string, { startS, endS, stepS }: Record<'startS' | 'endS' | 'stepS', number>): Promise<Series[]> {
     const times = { start: String(startS), end: String(endS), step: String(stepS) }
     const { result } = await this.#get<{ result: Series[] }>('query_range', { query: expr, ...times })
     return result
   }
 
-  /** The values that a label has in these series. */
+  /** Returns the values of a label across the series that match the selector. */
   async labelValues(series: string, label: string): Promise<string[]> {
     return await this.#get(`label/${label}/values`, { 'match[]': series })
   }
 
-  /** Those that wait for their `for`, and those that fire. */
+  /** Returns the pending and firing alerts. */
   async alerts(): Promise<Alert[]> {
     const { alerts } = await this.#get<{ alerts: Alert[] }>('alerts', {})
     return alerts

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What examples/bgp-multi-router promises each router of the demo. */
+/** Defines the routes that each demo router is expected to receive from examples/bgp-multi-router. */
 import type { SeenRoute } from './routers/router.ts'
 import type { Stage } from './stage.ts'
 import type { Uplink } from './uplinks.ts'
 
-/** The first of the pool. */
+/** First address of the example's pool, which the demo Service is assigned. */
 export const ADDRESS = '198.51.100.240'
 export const PREFIX = `${ADDRESS}/32`
 export const PAGE = `http://${ADDRESS}/`
@@ -12,14 +12,14 @@ export const PAGE = `http://${ADDRESS}/`
 const COMMUNITY = '64500:100'
 const LOCAL_PREF = 150
 
-/** A router may have a localPref of its own making where none was sent. */
+/** Expected path attributes per router. If no localPref is sent, the router may assign one locally. */
 const PROMISES: Readonly<Record<string, Readonly<{ asPath: string; med: number | null; localPref: number | null }>>> = {
   'router-1': { asPath: '64500', med: null, localPref: null },
   'router-2': { asPath: '64500 64500 64500', med: 50, localPref: null },
   'router-3': { asPath: '', med: null, localPref: LOCAL_PREF },
 }
 
-/** Whether the router has a path from every node, and all of them are as promised. */
+/** Returns whether the router has a path from every node and all paths have the expected attributes. */
 export function keepsPromise({ nodes }: Stage, { name }: Uplink, paths: readonly SeenRoute[]): boolean {
   const promise = PROMISES[name]
   return (

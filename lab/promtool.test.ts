@@ -5,16 +5,16 @@ import { inputSeries, timeline, tryRules } from './promtool.ts'
 
 const TIMELINES: [title: string, values: (number | string | undefined)[], text: string][] = [
   ['values', [1, '2.5', '+Inf'], '1 2.5 +Inf'],
-  ['a series that begins later', [undefined, undefined, 1], '_ _ 1'],
+  ['a series that starts late', [undefined, undefined, 1], '_ _ 1'],
   ['a series that ends', [1, undefined, undefined], '1 stale _'],
-  ['a series that ends and returns', [1, undefined, 0], '1 stale 0'],
-  ['no values', [undefined], '_'],
+  ['a series that ends and reappears', [1, undefined, 0], '1 stale 0'],
+  ['a series without samples', [undefined], '_'],
 ]
 for (const [title, values, text] of TIMELINES) {
-  test(`timeline: ${title}`, () => assert.equal(timeline(values), text))
+  test(`formatSeriesValues formats ${title}`, () => assert.equal(timeline(values), text))
 }
 
-test('recorded series: the values at the chosen times alone, and labels as PromQL quotes them', () => {
+test('toInputSeries keeps only the samples at the given times and quotes labels as PromQL does', () => {
   const metric = { __name__: 'up', job: 'a "b"\n' }
   const values = [
     [100.2, '1'],
@@ -28,12 +28,12 @@ test('recorded series: the values at the chosen times alone, and labels as PromQ
 const rules = { groups: [{ name: 'a', rules: [{ alert: 'Down', expr: 'up == 0', for: '2m' }] }] }
 const series = [{ series: 'up{}', values: '1 0 0 0 1' }]
 
-test('rules: the alert waits for its `for`, fires and clears', async () => {
+test('testAlertRules passes for an alert that fires after its `for` duration and then resolves', async () => {
   const moments = [2, 3, 4].map((at) => ({ at, alerts: at === 3 ? ['Down'] : [] }))
   await tryRules({ rules, series, moments })
 })
 
-test('rules: an alert that fires without being expected is reported with its name, and so is one that is missing', async () => {
+test('testAlertRules fails for an unexpected alert, naming it, and for a missing alert', async () => {
   await assert.rejects(tryRules({ rules, series, moments: [{ at: 3, alerts: [] }] }), /got: .*alertname="Down"/)
   await assert.rejects(tryRules({ rules, series, moments: [{ at: 2, alerts: ['Down'] }] }), /got: nil/)
 })

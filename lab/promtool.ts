@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Judges alert rules by series that a real Prometheus recorded. `promtool test rules` has a time of its own, in which a
- * recorded scrape stands for a minute or more: a second in the lab decides about an alert that waits for ten minutes.
+ * Tests alert rules against series recorded by a real Prometheus. `promtool test rules` uses simulated time, in which
+ * each recorded scrape represents a minute or more, so one second of recording can trigger an alert with `for: 10m`.
  *
- * This stretching keeps the values that scrapes saw, and their order. It does not keep speed. Whatever happens between two
- * scrapes happens within a minute there, so increase() counts it, but rate() says nothing about the real rate. What a program
- * does once a minute hardly ever happens in a recording. Rules about either need series with the right times.
+ * Stretching time preserves the scraped values and their order, but not rates. Everything between two scrapes falls
+ * within one simulated minute, so increase() counts it but rate() does not reflect the real rate. Work that a component
+ * does once a minute rarely appears in a recording. Rules that depend on either need series with realistic timing.
  */
 import { execFile } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -13,25 +13,25 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Series } from './prometheus.ts'
 
-/** A series in promtool's notation. */
+/** An input series in promtool's notation. */
 export type InputSeries = Readonly<{ series: string; values: string }>
-/** `alerts` has the names of all alerts that fire at the value with this index. */
+/** Names of all alerts that are expected to fire at the sample with index `at`. */
 export type Moment = Readonly<{ at: number; alerts: readonly string[] }>
 export type Trial = Readonly<{
-  /** Content of a rule file: what a PrometheusRule has in its spec. */
+  /** Content of a rule file, which is the spec of a PrometheusRule. */
   rules: object
   series: readonly InputSeries[]
   moments: readonly Moment[]
-  /** Time between two values, which is also the time between two evaluations; the default is a minute. */
+  /** Interval between samples, and also between rule evaluations. Defaults to one minute. */
   step?: 'minute' | 'hour'
 }>
 
 const NAME = '__name__'
 const ABSENT = '_'
-/** Prometheus marks the end of a series with it, so that queries do not return the last value for five more minutes. */
+/** Staleness marker. It ends a series, so that queries do not return the last value for five more minutes. */
 const ENDED = 'stale'
 
-/** The values that the series have at these times, in seconds since 1970. The series may have more points. */
+/** Converts recorded series to promtool input, keeping only the samples at the given times (Unix seconds). */
 export function inputSeries(recorded: readonly Series[], timesS: readonly number[]): InputSeries[] {
   return recorded.map(({ metric, values }) => {
     const found = new Map(values.map(([atS, value]) => [milliseconds(atS), value]))
@@ -39,7 +39,7 @@ export function inputSeries(recorded: readonly Series[], timesS: readonly number
   })
 }
 
-/** Text of a timeline in promtool's notation; undefined means that there is no value. */
+/** Formats sample values in promtool's notation. An undefined value is a missing sample. */
 export function timeline(values: readonly (number | string | undefined)[]): string {
   const texts = values.map((value, at) => {
     if (value !== undefined) return String(value)
@@ -48,14 +48,17 @@ export function timeline(values: readonly (number | string | undefined)[]): stri
   return texts.join(' ')
 }
 
-/** Resolves if exactly the expected alerts fire at each moment; otherwise rejects with promtool's report. */
+/**
+ * Runs `promtool test rules`. Rejects with promtool's report unless exactly the expected alerts fire at each checked
+ * time.
+ */
 export async function tryRules({ rules, series, moments, step = 'minute' }: Trial): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'promtool-'))
   const [ruleFile, testFile] = [join(directory, 'rules.json'), join(directory, 'test.json')]
   const unit = step === 'hour' ? 'h' : 'm'
   const expected = moments.map(({ at, alerts }) => expectation(`${at}${unit}`, alerts))
   const trial = { interval: `1${unit}`, input_series: series, promql_expr_test: expected }
-  writeFileSync(ruleFile, JSON.stringify(rules)) // JSON is YAML, too
+  writeFileSync(ruleFile, JSON.stringify(rules)) // JSON is valid YAML.
   writeFileSync(testFile, JSON.stringify({ rule_files: [ruleFile], evaluation_interval: `1${unit}`, tests: [trial] }))
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   execFile('promtool', ['test', 'rules', testFile], { maxBuffer: 1 << 24 }, (error, stdout, stderr) => {
@@ -75,7 +78,7 @@ function expectation(time: string, alerts: readonly string[]): object {
 }
 
 function notation({ [NAME]: name = '', ...labels }: Series['metric']): string {
-  // Strings of PromQL have Go's escapes, which include those of JSON.
+  // PromQL strings use Go's escape sequences, which include those of JSON.
   const pairs = Object.entries(labels).map(([label, value]) => `${label}=${JSON.stringify(value)}`)
   return `${name}{${pairs.join(',')}}`
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { readFileSync } from 'node:fs'
 
-/** The content of a file that others may remove at any moment; undefined when they have. */
+/** Reads a file that another process may delete at any time. Returns undefined if it does not exist. */
 export function readText(file: string): string | undefined {
   try {
     return readFileSync(file, 'utf8')
@@ -11,5 +11,5 @@ export function readText(file: string): string | undefined {
   }
 }
 
-/** ESRCH: a process that ended while its file below /proc was read. */
+/** ESRCH occurs if a process exits while its file under /proc is being read. */
 const GONE = new Set(['ENOENT', 'ESRCH'])

@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How a demo starts and ends: its arguments, its sandbox, its exit code. */
+/** Shared entry point of the demos: parses arguments, creates the sandbox and sets the exit code. */
 import { Fault, reasonOf } from '../src/lib/fault.ts'
 import { runInSandbox, sandboxDirectory, settleIn } from './sandbox.ts'
 
 export type Demo<Options> = Readonly<{
-  /** The file that calls us. It runs once more, in the sandbox. */
+  /** Path of the calling script, which is executed again inside the sandbox. */
   script: string
   usage: string
-  /** Reads the arguments of this process. Returns undefined or throws if they are wrong. */
+  /** Parses the command-line arguments. Returns undefined or throws if they are invalid. */
   readOptions: () => Options | undefined
-  /** Comes before the sandbox. Returns what prevents the demo; undefined: nothing. */
+  /** Runs before the sandbox is created. Returns the reason why the demo cannot run, or undefined. */
   prepare?: () => string | undefined
-  /** Plays the demo in the sandbox, whose files are in `directory`. Resolves to the exit code. */
+  /** Runs the demo inside the sandbox, with `directory` as the working directory. Resolves to the exit code. */
   perform: (directory: string, options: Options) => Promise<number>
 }>
 
-/** Runs a demo to its end, and sets the exit code: 2 if the arguments are wrong. */
+/** Runs a demo to completion and sets the process exit code, which is 2 for invalid arguments. */
 export async function runDemo<Options>(demo: Demo<Options>): Promise<void> {
   process.exitCode = await exitCodeOf(demo)
   if (sandboxDirectory() !== undefined) process.exit()
@@ -48,6 +48,6 @@ function readOptions<Options>(demo: Pick<Demo<Options>, 'readOptions'>): Options
   try {
     return demo.readOptions()
   } catch {
-    return undefined // parseArgs met a flag that it does not know
+    return undefined // parseArgs throws on an unknown flag.
   }
 }

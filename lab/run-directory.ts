@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The files of one run of the lab, in a directory of their own that is named after the process that owns it. */
+/** Manages the temporary directory of one test or demo run, named after the PID of the owning process. */
 import { mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/** Whatever a run leaves outside of its sandbox is called this and its process id. */
+/** Name prefix of everything that a run creates outside its sandbox. The PID follows it. */
 export const RUN_PREFIX = 'metallb-lab-'
 
-/** Makes the directory of a run. Its id is our process id, so nobody needs to guess whether its owner still lives. */
+/**
+ * Creates the directory for this run. Its name contains the PID, so that later runs can detect whether the owner is
+ * still alive.
+ */
 export function createRunDirectory(): string {
   removeLeftovers()
   const directory = join(tmpdir(), `${RUN_PREFIX}${process.pid}`)
@@ -19,7 +22,7 @@ export function removeRunDirectory(directory: string): void {
   rmSync(directory, { recursive: true, force: true })
 }
 
-/** A run that was killed with SIGKILL could not remove its files: the next one does, once its process is gone. */
+/** Removes the directories of dead processes, since a run killed with SIGKILL cannot clean up after itself. */
 function removeLeftovers(): void {
   for (const name of readdirSync(tmpdir())) {
     const pid = name.startsWith(RUN_PREFIX) ? Number(name.slice(RUN_PREFIX.length)) : Number.NaN
@@ -27,12 +30,12 @@ function removeLeftovers(): void {
     try {
       removeRunDirectory(join(tmpdir(), name))
     } catch {
-      // It belongs to another user, who will remove it.
+      // The directory belongs to another user, whose next run removes it.
     }
   }
 }
 
-/** Whether there is a process of this id, whoever owns it. */
+/** Returns whether a process with this PID exists, regardless of its owner. */
 export function isAlive(pid: number): boolean {
   try {
     process.kill(pid, 0)

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The lab runs in namespaces of its own: network, mounts, processes, and users where we are not root.
+ * Runs a script in new network, mount and PID namespaces, plus a user namespace when not running as root.
  *
- * Cleaning up is the kernel's work, not ours. The script in the sandbox is process 1 of its process namespace:
- * when it ends, however it ends, the kernel kills every process in it, and with the last one the network
- * namespaces, links, rules and mounts are gone. It gets SIGKILL when its parent `unshare` dies, and that one when
- * this launcher dies (parent death signals), so a launcher that was killed leaves nothing but its run directory.
+ * The kernel does the cleanup. The script is PID 1 of its PID namespace: when it exits for any reason, the kernel kills
+ * all other processes there, which releases the network namespaces, links, rules and mounts. Parent-death signals send
+ * SIGKILL to the script when `unshare` dies, and to `unshare` when this launcher dies. A killed launcher therefore
+ * leaves only its run directory behind.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -17,31 +17,34 @@ import { createRunDirectory, removeRunDirectory } from './run-directory.ts'
 
 export type SandboxFault = Fault<{ code: 'toolMissing' | 'noNamespaces' }>
 
-/** Debian's package of each program that the lab calls. */
+/** Maps each required command to its Debian package. */
 const TOOLS = { ip: 'iproute2', nft: 'nftables', unshare: 'util-linux', setpriv: 'util-linux', mount: 'mount' }
 const DIRECTORY = 'METALLB_LAB_DIRECTORY'
 const STOPPED_BY = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
-/** The run directory when this process is the script inside the sandbox, else undefined. */
+/** Returns the run directory if this process is inside the sandbox, and undefined otherwise. */
 export function sandboxDirectory(): string | undefined {
   return process.env[DIRECTORY]
 }
 
-/** Run by the script inside: gives it a /run of its own, where `ip netns` keeps the names of namespaces. */
+/** Initializes the sandbox from the inside. Mounts a private /run, where `ip netns` stores namespace names. */
 export async function settleIn(): Promise<void> {
-  process.on('disconnect', () => process.exit(1)) // the launcher was told to stop
+  process.on('disconnect', () => process.exit(1)) // The launcher received a stop signal.
   if (!process.connected) process.exit(1)
   await run(['mount', '-t', 'tmpfs', 'lab', '/run'])
   await run(['mkdir', '/run/netns'])
   await run(['ip', 'link', 'set', 'lo', 'up'])
 }
 
-/** Told by the script inside that its outcome stands, though it goes on until it is stopped. */
+/** Sends the final exit code to the launcher, for a sandboxed script that keeps running until it is stopped. */
 export function reportOutcome(exitCode: number): void {
   process.send?.(exitCode)
 }
 
-/** Runs a script of ours in a new sandbox. Resolves to the exit code that is due; throws a SandboxFault. */
+/**
+ * Runs a script in a new sandbox and resolves to the exit code to use. Throws a `SandboxError` if the sandbox cannot be
+ * created.
+ */
 export async function runInSandbox(script: string, args: readonly string[]): Promise<number> {
   checkTools()
   const namespaces = await namespaceFlags()
@@ -51,7 +54,7 @@ export async function runInSandbox(script: string, args: readonly string[]): Pro
   const child = spawn('setpriv', command, {
     env: { ...process.env, PATH: SEARCH_PATH, [DIRECTORY]: directory },
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-    detached: true, // Ctrl-C reaches the launcher alone, which ends the sandbox as a whole
+    detached: true, // Only the launcher receives Ctrl-C, and it stops the whole sandbox.
   })
   return await watch(child)
 }
@@ -65,11 +68,11 @@ async function watch(child: ChildProcess): Promise<number> {
   for (const signal of STOPPED_BY) {
     process.on(signal, () => {
       if (child.connected) child.disconnect()
-      else child.kill('SIGKILL') // asked again
+      else child.kill('SIGKILL') // This is a repeated stop signal.
       stoppedBy = signal
     })
   }
-  // `unshare` ends after process 1, and that one after all others: from here on nobody writes into the directory.
+  // `unshare` exits after PID 1, which exits after all other processes, so nothing writes to the directory anymore.
   child.on('exit', (code) => {
     if (stoppedBy === undefined) return resolve(code ?? 1)
     process.stdout.write('\nStopped: the namespaces, processes and files of this run are gone.\n')
@@ -90,7 +93,10 @@ function isInstalled(tool: string): boolean {
   return SEARCH_PATH.split(':').some((folder) => existsSync(join(folder, tool)))
 }
 
-/** The flags of unshare that work for us: as we are, or with a user namespace in which we are root. */
+/**
+ * Returns unshare flags that work on this machine: without a user namespace if possible, otherwise mapped to root in
+ * one.
+ */
 async function namespaceFlags(): Promise<readonly string[]> {
   for (const users of [[], ['--user', '--map-root-user']]) {
     const flags = [...users, '--mount', '--net', '--pid', '--fork', '--kill-child', '--mount-proc']

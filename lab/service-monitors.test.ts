@@ -24,16 +24,24 @@ const cluster = {
 
 const MONITORS: [title: string, spec: string, targets: string[]][] = [
   [
-    'one Service: all its Pods, and its name is the job',
+    'targets all Pods of the selected Service and uses its name as the job',
     'selector: { matchLabels: { of: one } }',
     ['one one-1', 'one one-2'],
   ],
-  ['a label names the job', '{ jobLabel: app, selector: { matchLabels: { of: one } } }', ['a one-1', 'a one-2']],
-  ['a Service without this port has no targets', 'selector: { matchLabels: { app: a } }', ['one one-1', 'one one-2']],
-  ['nothing is selected', 'selector: { matchLabels: { app: b } }', []],
+  [
+    'takes the job name from jobLabel',
+    '{ jobLabel: app, selector: { matchLabels: { of: one } } }',
+    ['a one-1', 'a one-2'],
+  ],
+  [
+    'yields no targets for a Service without the named port',
+    'selector: { matchLabels: { app: a } }',
+    ['one one-1', 'one one-2'],
+  ],
+  ['yields no targets if the selector matches no Service', 'selector: { matchLabels: { app: b } }', []],
 ]
 for (const [title, text, expected] of MONITORS) {
-  test(`ServiceMonitor: ${title}`, () => {
+  test(`buildScrapeConfigs ${title}`, () => {
     const spec = { namespaceSelector: { matchNames: ['home'] }, endpoints: [{ port: 'metrics' }], ...parse(text) }
     const monitor = { apiVersion: 'v1', kind: 'ServiceMonitor', metadata: { name: 'm', namespace: 'n' }, spec }
     const targets = scrapeConfigs([monitor], cluster).flatMap(({ static_configs }) => static_configs)
@@ -45,7 +53,7 @@ for (const [title, text, expected] of MONITORS) {
   })
 }
 
-test('ServiceMonitor: settings of an endpoint, in the spelling of Prometheus', () => {
+test('buildScrapeConfigs converts endpoint settings to Prometheus field names', () => {
   const relabeling = { sourceLabels: ['a'], targetLabel: 'b' }
   const endpoint = { port: 'metrics', interval: '30s', honorLabels: true, metricRelabelings: [relabeling] }
   const metadata = { name: 'm', namespace: 'n' }

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the Prometheus operator makes of ServiceMonitors: https://prometheus-operator.dev/docs/api-reference/api/. Debian's
- * Prometheus cannot ask Kubernetes for targets, so the targets are computed here from the Services and the Pods.
+ * Converts ServiceMonitors to scrape configs as the Prometheus operator does
+ * (https://prometheus-operator.dev/docs/api-reference/api/). Debian's Prometheus lacks Kubernetes service discovery, so
+ * static targets are computed from the Services and Pods.
  */
 import { fieldAt, fieldsOf, listAt, textAt } from '../src/lib/unchecked.ts'
 import type { Manifest } from './cluster/api-client.ts'
 
-/** A Pod that runs, with one container. Its ports have the names and numbers that its Service has. */
+/** A running Pod with one container, whose port names and numbers match those of its Service. */
 export type Monitored = Readonly<{
   name: string
   namespace: string
@@ -17,14 +18,14 @@ export type Monitored = Readonly<{
 export type Cluster = Readonly<{ services: readonly Manifest[]; pods: readonly Monitored[] }>
 type Targets = Readonly<{ targets: readonly string[]; labels: Readonly<Record<string, string>> }>
 
-/** One of Prometheus' `scrape_configs`. */
+/** One entry of Prometheus's `scrape_configs`. */
 export type ScrapeConfig = Readonly<{
   job_name: string
   static_configs: readonly Targets[]
   [setting: string]: unknown
 }>
 
-/** What all endpoints of these monitors become. */
+/** Returns one scrape config for each endpoint of the given ServiceMonitors. */
 export function scrapeConfigs(monitors: readonly Manifest[], cluster: Cluster): ScrapeConfig[] {
   return monitors.flatMap((monitor) =>
     listAt(monitor, 'spec', 'endpoints').map((endpoint, at) => ({
@@ -35,7 +36,7 @@ export function scrapeConfigs(monitors: readonly Manifest[], cluster: Cluster): 
   )
 }
 
-/** The same setting has another spelling in Prometheus' own configuration. */
+/** Converts the settings of a ServiceMonitor endpoint to the field names of the Prometheus configuration. */
 function settingsOf(endpoint: unknown): object {
   const interval = textAt(endpoint, 'interval') || undefined
   const timeout = textAt(endpoint, 'scrapeTimeout') || undefined
@@ -49,7 +50,7 @@ function settingsOf(endpoint: unknown): object {
   }
 }
 
-/** The Pods behind the port of this name, of each selected Service that has such a port. */
+/** Returns the Pods behind the named port, for each selected Service that has this port. */
 function targetsOf(monitor: Manifest, port: string, { services, pods }: Cluster): Targets[] {
   const namespaces = listAt(monitor, 'spec', 'namespaceSelector', 'matchNames')
   const selected = services.filter(

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The scenery: a switch, three nodes with their Pods, three routers, a client, the controller and a speaker per node. */
+/**
+ * Fixture for the demo: a switch, three nodes with their Pods, three routers, a client, the controller and one speaker
+ * per node.
+ */
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { get, type IncomingMessage } from 'node:http'
@@ -20,20 +23,20 @@ export const BREAKABLE = ['controller', 'responder', 'forwarding', 'sessions'] a
 export type Breakable = (typeof BREAKABLE)[number]
 
 export type Stage = Readonly<{
-  /** Files of this run. */
+  /** Working directory of this run. */
   directory: string
-  /** What the programs read; it is a copy that the story changes. */
+  /** Manifest directory that the controller and speakers watch. It is a copy that the demo steps modify. */
   manifests: string
   client: Host
   nodes: readonly Host[]
-  /** What the client learns about its link. */
+  /** Monitor of the client's neighbor table. */
   neighbors: Neighbors
   controller: Program
-  /** In the order of the nodes; one that was killed may be replaced by another. */
+  /** Speakers in the same order as `nodes`. A killed speaker may be replaced. */
   speakers: Program[]
-  /** Not started yet. */
+  /** The routers, which are not started yet. */
   uplinks: readonly Uplink[]
-  /** Each node has the program `connections`, and its speaker runs with --connections=find. */
+  /** Whether each node runs the connection forwarding agent and its speaker has connection forwarding enabled. */
   finds: boolean
 }>
 
@@ -49,12 +52,12 @@ export const SHARE = join(import.meta.dirname, 'manifests', 'share')
 export const FULL = join(import.meta.dirname, 'manifests', 'full')
 export const ROUTERS = join(ROOT, 'examples', 'bgp-multi-router')
 export const METALLB = join(ROOT, 'bin', 'metallb')
-/** A firewall that nobody has told of BGP. */
+/** Firewall rules that drop outgoing BGP traffic. */
 const NO_SESSIONS = 'table ip firewall { chain out { type filter hook output priority 0; tcp dport bgp drop; }; }\n'
-/** Seven programs start at once, perhaps on a machine that does other things, too. */
+/** Allows for seven processes starting at once on a machine that may be busy. */
 const READY_MS = 20_000
 
-/** Builds everything, with one component switched off if asked. Resolves when all that is on is ready. */
+/** Builds the demo network and starts its components, optionally disabling one. Resolves once they are ready. */
 export async function buildStage(
   directory: string,
   { broken, routers, finds = false }: StageOptions = {},
@@ -85,7 +88,10 @@ export async function buildStage(
   return { directory, manifests, client, nodes, neighbors, controller, speakers, uplinks, finds }
 }
 
-/** Speakers that start together are ready a moment before they have heard that from each other. Then two would announce. */
+/**
+ * Waits until a speaker sees all speakers as ready. Speakers that start together become ready just before they learn
+ * this about each other, and two of them could announce the same address in that window.
+ */
 async function countsOnAll(node: string, manifests: string): Promise<void> {
   const socketPath = join(runDirectory(manifests, node), 'speaker.sock')
   const countsAll = async () => {
@@ -98,7 +104,7 @@ async function countsOnAll(node: string, manifests: string): Promise<void> {
   await until(countsAll, () => `The speaker of ${node} does not count on all other speakers.`, READY_MS)
 }
 
-/** Starts the speakers anew that have ended; resolves to the names of their nodes when they are ready. */
+/** Restarts the speakers that have exited, waits until they are ready, and returns their node names. */
 export async function reviveSpeakers({ nodes, speakers, ...place }: Stage): Promise<string[]> {
   const ended = nodes.filter((_, index) => speakers[index]?.hasEnded)
   for (const host of ended) speakers[nodes.indexOf(host)] = speakerOn(host, place)
@@ -115,7 +121,7 @@ function speakerOn(
   return new Program({ name: `speaker-${host.name}`, host, command }, directory)
 }
 
-/** CAP_NET_ADMIN is all that this program may have. */
+/** Starts the connection forwarding agent on a node, with CAP_NET_ADMIN as its only capability. */
 function connectionsOn(host: Host, directory: string): Program {
   const capabilities = ['setpriv', '--bounding-set', '-all,+net_admin', '--inh-caps', '-all,+net_admin']
   const command = [...capabilities, join(ROOT, 'build/native/connections'), `--socket=${socketOf(host, directory)}`]
@@ -126,7 +132,7 @@ function socketOf({ name }: Host, directory: string): string {
   return join(directory, `connections-${name}.socket`)
 }
 
-/** The node that has this MAC address. */
+/** Returns the name of the node with this MAC address, or a placeholder if there is none. */
 export function nodeOf({ nodes }: Stage, mac: string): string {
   return nodes.find(({ plan }) => plan.mac === mac)?.name ?? 'no node of the lab'
 }
@@ -138,9 +144,9 @@ const CLIENT: HostPlan = {
   ownAddresses: [],
   routes: [],
   settings: {
-    'conf/eth0/arp_accept': 1, // learn from announcements that nobody asked for
-    'neigh/eth0/locktime': 0, // believe the last answer even right after another one
-    'neigh/eth0/retrans_time_ms': 100, // three questions take 300 ms, not 3 s
+    'conf/eth0/arp_accept': 1, // Accept gratuitous ARP.
+    'neigh/eth0/locktime': 0, // Accept the latest reply even immediately after another one.
+    'neigh/eth0/retrans_time_ms': 100, // Three ARP requests take 300 ms instead of 3 s.
   },
 }
 
@@ -151,7 +157,7 @@ const NODES = [1, 2, 3].map((number) => ({
   podRange: `10.244.${number}.0/24`,
 }))
 
-/** Where the client is when it comes by a router. */
+/** Routes to the client's subnets behind the routers. */
 const BEHIND_ROUTERS = UPLINK_PLANS.flatMap(({ address, cable }) => (cable ? { to: cable.range, via: address } : []))
 
 function withPods({ name, address, mac }: (typeof NODES)[number], pods: readonly Backend[]): HostPlan {
@@ -167,7 +173,7 @@ function withPods({ name, address, mac }: (typeof NODES)[number], pods: readonly
   }
 }
 
-/** The Pods behind every Service of the story; one with two ports is listed twice. */
+/** Returns the backend Pods of all demo Services. A Pod with two ports is listed twice. */
 function allPods(): Backend[] {
   const services = [BASICS, SHARE, FULL, ROUTERS].flatMap((directory) => readServices(directory))
   const backends = services.flatMap(({ ports }) => ports.flatMap((port) => port.backends))
@@ -179,14 +185,17 @@ function controllerCommand(manifests: string): string[] {
   return [...capabilities, METALLB, 'controller', '--manifests', manifests, '--run-dir', runDirectory(manifests)]
 }
 
-/** CAP_NET_RAW is all that a speaker may have here, root or not. */
+/** Returns the command that runs a speaker with CAP_NET_RAW as its only capability, even as root. */
 function speakerCommand(manifests: string, { name, plan }: Host): string[] {
   const capabilities = ['setpriv', '--bounding-set', '-all,+net_raw', '--inh-caps', '-all,+net_raw']
   const place = ['--node-name', name, '--ml-bindaddr', plan.address, '--run-dir', runDirectory(manifests, name)]
   return [...capabilities, METALLB, 'speaker', '--manifests', manifests, ...place]
 }
 
-/** Beside the manifests: every machine of the lab would have its own, and here they share one. */
+/**
+ * Returns a host's `--run-dir`, next to the manifest directory. Each host needs a separate one because they share a
+ * file system.
+ */
 export function runDirectory(manifests: string, host = 'controller'): string {
   return join(dirname(manifests), `run-${host}`)
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the controller says about a Service, read where a user without Kubernetes would: in DIR/.status. */
+/** Reads the Service status and events that the controller writes to DIR/.status when it runs without Kubernetes. */
 import { globSync } from 'node:fs'
 import { join } from 'node:path'
 import { readText } from './read-text.ts'
@@ -11,7 +11,9 @@ export type ServiceEvent = Readonly<{ type: string; reason: string; message: str
 
 type Written = { status?: { loadBalancer?: { ingress?: { ip: string }[] }; conditions?: Condition[] } }
 
-/** Of a Service without a status, as of one that is not there, the lists are empty. */
+/**
+ * Returns a Service's addresses and conditions. Both lists are empty if the Service has no status or does not exist.
+ */
 export function readServiceStatus(directory: string, namespace: string, name: string): ServiceStatus {
   const text = readText(join(directory, '.status', 'services', `${namespace}.${name}.json`))
   const { status }: Written = JSON.parse(text ?? '{}')

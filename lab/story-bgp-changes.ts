@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The second half of the second act: a router dies and comes back, and a speaker leaves, while a client asks on and on. */
+/**
+ * BGP failover steps of the demo: under continuous client traffic, a router fails and recovers, and a speaker shuts
+ * down.
+ */
 import assert from 'node:assert/strict'
 import { describePath, forwarding, gatewayOf, type PeerState, pathsAt, peerOf } from './observe-routers.ts'
 import type { Tell } from './play.ts'
@@ -11,9 +14,9 @@ import type { Uplink } from './uplinks.ts'
 import { describeVisits, noneLost, Visits } from './visits.ts'
 import { notObserved, until } from './wait.ts'
 
-/** RFC 8326. */
+/** The well-known GRACEFUL_SHUTDOWN community (RFC 8326). */
 const GRACEFUL_SHUTDOWN = '65535:0'
-/** More would be no detour but an outage. */
+/** Longest interruption that is accepted as a successful failover. */
 const MOST_GAP_MS = 2000
 
 export async function killRouter(stage: Stage, tell: Tell): Promise<string> {
@@ -99,7 +102,10 @@ function isGone({ state, bfd }: PeerState): boolean {
   return state !== 'Established' && bfd !== 'Up'
 }
 
-/** RFC 8326: the community, and inside of the AS, where a localPref is on the wire, the lowest that there is. */
+/**
+ * Returns a predicate that matches paths marked for graceful shutdown (RFC 8326): the community and, over iBGP,
+ * localPref 0.
+ */
 function isLastResort({ plan }: Uplink): (path: SeenRoute) => boolean {
   return ({ communities, localPref }) =>
     communities.includes(GRACEFUL_SHUTDOWN) && (plan.asn !== OWN_AS || localPref === 0)

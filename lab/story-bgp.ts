@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The demo's second act: routers of others. What it prints of them is what they show themselves. */
+/** BGP part of the demo, with third-party routers. The printed router state is queried from the routers themselves. */
 import assert from 'node:assert/strict'
 import { globSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,7 +16,7 @@ import { notObserved } from './wait.ts'
 
 const APPLIED =
   'applied: examples/bgp-multi-router: production-pool, three BGPPeers with BFD, an advertisement for each, critical-service'
-/** The chance that one of three nodes is in none of so many is below one in a thousand million. */
+/** With this many requests, the probability that one of three nodes receives none is below one in a billion. */
 const MOST_REQUESTS = 60
 
 export const BGP_STORY: readonly Step<Stage>[] = [

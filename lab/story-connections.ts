@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Two steps of the demo: a download goes on although its address moves to another node. */
+/** Connection forwarding steps of the demo: a download continues after its address moves to another node. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { apply } from './manifests.ts'
@@ -8,17 +8,19 @@ import type { Tell } from './play.ts'
 import { BASICS, nodeOf, type Stage } from './stage.ts'
 import { notObserved } from './wait.ts'
 
-/** More than a server sends without an acknowledgement. */
+/**
+ * Exceeds what a server sends without an acknowledgement, so receiving this much proves that the connection is alive.
+ */
 const MORE_BYTES = 400_000
 
-/** Starts the download `name` from the address, or follows it further. Resolves to its size so far, as text. */
+/** Starts or continues the download `name` from the address, and returns its formatted size so far. */
 export async function download({ client }: Stage, address: string, name: string): Promise<string> {
   const answer = await client.download(`http://${address}/download/${name}`, MORE_BYTES)
   if (answer.ok) return `${(Number(answer.body) / 1e6).toFixed(1)} MB`
   throw notObserved(`The download from ${address} broke: ${answer.reason}. Look at the logs connections-node-*.log.`)
 }
 
-/** The node that answers is drained under a download, and taken back. */
+/** Drains the announcing node during a download, verifies that the download continues, and then undoes the drain. */
 export async function drainUnderDownload(stage: Stage, address: string, tell: Tell): Promise<string> {
   const before = await answererOf(stage, address)
   const owner = nodeOf(stage, before)

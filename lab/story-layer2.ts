@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The demo's first act: the life of an address on Layer 2, step by step, each step seen by the client. */
+/** Layer 2 part of the demo: the lifecycle of a Service address, with each step verified from the client. */
 import { join } from 'node:path'
 import { apply, remove } from './manifests.ts'
 import { addressOf, announcerOf, answererOf, pageAt, refusalOf, refusedAt, silence } from './observe.ts'

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A line of the demo's result; `ms` is how long the step took. */
+/** Result of one demo step. `ms` is the duration of the step. */
 export type Row = Readonly<{ name: string; observed: string; ms: number; outcome: 'ok' | 'FAILED' | 'not tried' }>
 
-/** The result as text in columns. */
+/** Formats step results as a table with aligned columns. */
 export function table(rows: readonly Row[]): string {
   const cells = rows.map(({ name, observed, ms, outcome }) => [name, observed, ms.toFixed(0), outcome])
   const lines = [['step', 'what was seen', 'ms', ''], ...cells]

@@ -1,25 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The routers of the demo: two of another AS, between the nodes and the client, and one inside of the cluster's AS. */
+/**
+ * Configures the demo's routers: two eBGP routers between the nodes and the client, and one iBGP router in the
+ * cluster's AS.
+ */
 import type { HostPlan } from './host.ts'
 import type { NeighborPlan, RouterPlan } from './routers/router.ts'
 
-/** FRR and BIRD forward what they are told; the others of lab/routers/ only look. */
+/** Router implementations that install BGP routes in the kernel. The other test routers only receive routes. */
 export const UPLINK_KINDS = ['frr', 'bird'] as const
 export type UplinkKind = (typeof UPLINK_KINDS)[number]
 
-/** A cable of its own between router and client, with an address at each end. Of two, the client takes the lower metric. */
+/**
+ * Point-to-point link between a router and the client, with the address of each end. The client prefers the link with
+ * the lower metric.
+ */
 type Cable = Readonly<{ router: string; client: string; range: string; metric: number }>
 
 export type UplinkPlan = Readonly<{
   name: string
   address: string
   asn: number
-  /** Null: it carries nothing for the client. */
+  /** Null if the router does not carry client traffic. */
   cable: Cable | null
   password?: string
 }>
 
-/** The cluster's. */
+/** AS number of the cluster. */
 export const OWN_AS = 64_500
 
 export const UPLINK_PLANS: readonly UplinkPlan[] = [
@@ -37,7 +43,7 @@ function cable(number: number): Cable {
   }
 }
 
-/** The machine of a router, on the switch. */
+/** Returns the configuration of the network namespace in which a router runs. */
 export function uplinkHost({ name, address }: UplinkPlan): HostPlan {
   return {
     name,
@@ -47,14 +53,14 @@ export function uplinkHost({ name, address }: UplinkPlan): HostPlan {
     routes: [],
     settings: {
       ip_forward: 1,
-      fib_multipath_hash_policy: 1, // each connection may take another way
+      fib_multipath_hash_policy: 1, // Hash on ports too, so that each connection may use a different path.
       'conf/all/send_redirects': 0,
       'conf/eth0/send_redirects': 0,
     },
   }
 }
 
-/** What it is told: a neighbour on each node, BFD with all of them, and equal paths side by side in its kernel. */
+/** Returns a router's BGP configuration: one neighbor with BFD per node, and ECMP routes in the kernel. */
 export function routerPlan(kind: UplinkKind, plan: UplinkPlan, nodes: readonly HostPlan[]): RouterPlan {
   const addresses = nodes.map(({ address }) => address)
   return {
@@ -76,7 +82,7 @@ function bfdLines(kind: UplinkKind, addresses: readonly string[]): string[] {
   return ['protocol bfd {', '  interface "eth0" { interval 300 ms; multiplier 3; };', ...neighbors, '}']
 }
 
-/** What puts equal paths side by side into the kernel of a router. */
+/** Returns the configuration lines that make a router install ECMP routes in its kernel. */
 export function forwardingLines(kind: UplinkKind): string[] {
   return kind === 'frr'
     ? [' address-family ipv4 unicast', '  maximum-paths 8', '  maximum-paths ibgp 8', ' exit-address-family']

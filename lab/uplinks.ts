@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The routers at work: which program they are, their cables to the client, how one is cut off and comes back. */
+/**
+ * Runs the routers between the cluster and the client: selects FRR or BIRD, links them to the client, and simulates
+ * failure and recovery.
+ */
 import { chmodSync, existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { Fault } from '../src/lib/fault.ts'
@@ -10,12 +13,15 @@ import { Frr } from './routers/frr.ts'
 import type { RouterPlan } from './routers/router.ts'
 import { routerPlan, UPLINK_PLANS, type UplinkKind, type UplinkPlan } from './uplink-plans.ts'
 
-/** In the sandbox's own /run: FRR's daemons are users of their own, who may not enter the directory of the run. */
+/**
+ * Located in the sandbox's private /run, because FRR's daemons run as a separate user that cannot access the run
+ * directory.
+ */
 const FILES = '/run/routers'
-/** Only a router forwards to these; no host of the switch has one. */
+/** Address range that is reachable only through the routers. No host on the switch has an address in it. */
 export const BGP_RANGE = '198.51.100.0/24'
 
-/** A router as the story sees it. */
+/** An FRR or BIRD router that forwards client traffic to the nodes. */
 export class Uplink {
   readonly plan: UplinkPlan
   readonly router: Frr | Bird
@@ -35,37 +41,37 @@ export class Uplink {
     await this.router.start(this.#told)
   }
 
-  /** As if its power were cut: it says nothing to anybody, and whoever has a cable to it sees that go dark. */
+  /** Simulates a power failure: takes all links down and kills the router, so that no BGP NOTIFICATION is sent. */
   async cutOff(): Promise<void> {
     await this.#links('down', ['eth0', 'client'])
     await this.router.stop('SIGKILL')
   }
 
-  /** It starts anew. Its port to the client stays dark, as it knows no routes yet. */
+  /** Restarts the router. Its client link stays down, because it has no routes yet. */
   async restart(): Promise<void> {
     await this.#links('up', ['eth0'])
     await this.start()
   }
 
-  /** The client may come again. */
+  /** Brings up the link to the client. */
   async openPort(): Promise<void> {
     await this.#links('up', ['client'])
   }
 
-  /** A command that shows its routes. */
+  /** Shell command that shows the router's BGP routes. */
   get question(): string {
     const files = join(FILES, this.name)
     if (this.router.kind === 'bird') return `birdc -s ${files}/bird.ctl show route all`
     return `vtysh --vty_socket ${files} -c 'show bgp ipv4 unicast'`
   }
 
-  /** Program and version, as it says itself. */
+  /** Returns the implementation name and version that the router reports. */
   async version(): Promise<string> {
     const says = await this.router.command(this.router.kind === 'frr' ? 'show version' : 'show status')
     return /(?:FRRouting|BIRD) [\d.]+/.exec(says)?.[0] ?? this.router.kind
   }
 
-  /** Addresses of the neighbours with which BFD is up, as it says itself. */
+  /** Returns the addresses of the peers whose BFD session the router reports as up. */
   async bfdPeers(): Promise<readonly string[]> {
     if (this.router instanceof Frr) {
       const peers: { peer: string; status: string }[] = JSON.parse(await this.router.ask('bfdd', 'show bfd peers json'))
@@ -75,7 +81,7 @@ export class Uplink {
     return lines.flatMap((line) => /^(\S+) +\S+ +Up /.exec(line)?.[1] ?? [])
   }
 
-  /** The next hops that its kernel has for a prefix. */
+  /** Returns the next hops for a prefix in the router's kernel routing table. */
   async nextHops(prefix: string): Promise<readonly string[]> {
     const text = await this.router.host.run(['ip', '-j', 'route', 'show', prefix])
     const routes: { gateway?: string; nexthops?: { gateway: string }[] }[] = JSON.parse(text)
@@ -88,7 +94,10 @@ export class Uplink {
   }
 }
 
-/** The routers on these hosts, yet to be started. Throws a Fault where the program that is asked for cannot run. */
+/**
+ * Creates the demo's routers on the given hosts, without starting them. Throws if the requested implementation cannot
+ * run.
+ */
 export async function prepareUplinks(
   hosts: readonly Host[],
   nodes: readonly Host[],
@@ -100,7 +109,10 @@ export async function prepareUplinks(
 
 type Telling = Readonly<{ asked: UplinkKind | undefined; told: (kind: UplinkKind, plan: UplinkPlan) => RouterPlan }>
 
-/** The same for other plans; `told` is what each router is told. */
+/**
+ * Creates one router for each host that has an entry in `configs`, without starting it. `buildConfig` returns its BGP
+ * configuration.
+ */
 export async function makeUplinks(
   hosts: readonly Host[],
   plans: readonly UplinkPlan[],
@@ -116,13 +128,13 @@ export async function makeUplinks(
   })
 }
 
-/** Starts all of them, and plugs the client in, which reaches these ranges by them. */
+/** Starts the routers and connects the client, with routes to `ranges` through them. */
 export async function startUplinks(
   uplinks: readonly Uplink[],
   client: Host,
   ranges: readonly string[] = [BGP_RANGE],
 ): Promise<void> {
-  // FRR keeps what a crash would need there, wherever its other files are.
+  // FRR always writes its crash logs to /var/tmp, regardless of its other paths.
   await run(['mount', '-t', 'tmpfs', 'lab', '/var/tmp'])
   for (const { name } of uplinks) {
     mkdirSync(join(FILES, name), { recursive: true })
@@ -132,7 +144,10 @@ export async function startUplinks(
   await Promise.all(uplinks.map((uplink) => uplink.start()))
 }
 
-/** The client knows two ways, as a host with two gateways: it takes the second while the cable to the first is dark. */
+/**
+ * Links the client to a router and adds its routes. The client falls back to the second router while the link to the
+ * first has no carrier.
+ */
 async function plugIn({ name, cable }: UplinkPlan, client: Host, ranges: readonly string[]): Promise<void> {
   if (!cable) return
   const routerEnd = ['link set client up', `address add ${cable.router}/24 dev client`]
@@ -148,7 +163,10 @@ async function plugIn({ name, cable }: UplinkPlan, client: Host, ranges: readonl
   await client.run(['sh', '-ec', `echo 1 > ${setting}`])
 }
 
-/** FRR where it is installed and may become its own user, which it insists on; else BIRD. */
+/**
+ * Returns the requested router implementation. The default is FRR if it is installed and can switch to its `frr` user,
+ * which it requires, and BIRD otherwise.
+ */
 async function chooseKind(asked: UplinkKind | undefined): Promise<UplinkKind> {
   if (asked !== 'bird' && (await canRunFrr())) return 'frr'
   if (asked !== 'frr' && isInstalled('bird') && isInstalled('birdc')) return 'bird'

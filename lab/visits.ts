@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A client that asks for a page many times a second, each time on a new connection, whatever became of the last one. */
+/**
+ * HTTP traffic generator. Sends requests at a fixed rate, each on a new connection and without waiting for the previous
+ * one.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Host } from './host.ts'
 import { DEADLINE_MS, notObserved, until } from './wait.ts'
@@ -7,20 +10,20 @@ import { DEADLINE_MS, notObserved, until } from './wait.ts'
 export type Outcome = Readonly<{
   asked: number
   lost: number
-  /** Connections that were reset half-way and made anew at once. */
+  /** Number of requests that were retried immediately after a connection reset. */
   again: number
-  /** The longest time from one answer to the next. */
+  /** Longest interval between two successful responses. */
   gapMs: number
-  /** From the first request that was lost to the last one, 0 where none was. */
+  /** Time from the first lost request to the last, or 0 if none was lost. */
   lossMs: number
-  /** Why the last one that was lost was. */
+  /** Error of the last lost request. */
   reason: string
 }>
 
 type Answered = Readonly<{ askedMs: number; ms: number; body: string }>
 
 const EVERY_MS = 20
-/** The kernel repeats a SYN after 1 s: what is lost is not to be hidden by that. */
+/** Shorter than the kernel's 1 s SYN retransmission, which would hide packet loss. */
 const TIMEOUT_MS = 900
 
 export class Visits {
@@ -40,13 +43,13 @@ export class Visits {
     this.#url = url
   }
 
-  /** Resolves when answers come. */
+  /** Starts sending requests and resolves after the first responses arrive. */
   async start(): Promise<void> {
     this.#timer = setInterval(() => this.#begin(), this.#everyMs)
     await this.answered(5)
   }
 
-  /** Waits for so many answers to what is asked from now on. */
+  /** Waits for `count` successful responses in addition to those of the requests already in flight. */
   async answered(count: number): Promise<void> {
     const most = this.#answers.length + this.#open.size + count
     await until(
@@ -56,7 +59,10 @@ export class Visits {
     )
   }
 
-  /** Waits for the first answer with these words to what was asked after `sinceMs`; resolves to how long after that it came. */
+  /**
+   * Waits for a response that contains `text`, to a request sent after `sinceMs`. Returns the milliseconds from
+   * `sinceMs` to its arrival.
+   */
   async answeredWith(words: string, sinceMs: number, patienceMs = DEADLINE_MS): Promise<number> {
     const { ms } = await until(
       () => this.#answers.find(({ askedMs, body }) => askedMs > sinceMs && body.includes(words)),
@@ -66,19 +72,19 @@ export class Visits {
     return ms - sinceMs
   }
 
-  /** How many answers to what was asked after `sinceMs` are without these words. */
+  /** Counts the responses that do not contain `text`, among requests sent after `sinceMs`. */
   without(words: string, sinceMs: number): number {
     return this.#answers.filter(({ askedMs, body }) => askedMs > sinceMs && !body.includes(words)).length
   }
 
-  /** What servers said to what was asked after `sinceMs`: pages, and errors such as `HTTP 500`. */
+  /** Returns the response bodies and server errors, such as `HTTP 500`, for requests sent after `sinceMs`. */
   replies(sinceMs: number): readonly string[] {
     const errors = this.#losses.filter(({ reason }) => /^HTTP|ENOTFOUND/.test(reason))
     const all = [...this.#answers, ...errors.map(({ askedMs, reason }) => ({ askedMs, body: reason }))]
     return all.flatMap(({ askedMs, body }) => (askedMs > sinceMs ? body : []))
   }
 
-  /** Ends, and waits for what is still open. */
+  /** Stops sending, waits for in-flight requests and returns the statistics. */
   async stop(): Promise<Outcome> {
     clearInterval(this.#timer)
     while (this.#open.size > 0) await Promise.race([...this.#open, sleep(TIMEOUT_MS)])
@@ -100,8 +106,8 @@ export class Visits {
   async #visit(): Promise<void> {
     const askedMs = performance.now()
     let answer = await this.#client.fetch(this.#url, TIMEOUT_MS)
-    // When a router has fewer equal paths or more, it moves open connections to other nodes, which do not know them.
-    // A browser tries once more, and so do we; somebody whose packets go nowhere gets no reset and is lost.
+    // When its set of ECMP paths changes, a router rehashes open connections to other nodes, which reset them. Retry
+    // once, as a browser does. Blackholed traffic gets no reset, so it is still reported as lost.
     if (!answer.ok && answer.interruption === 'reset') {
       this.#again++
       answer = await this.#client.fetch(this.#url, TIMEOUT_MS)
@@ -111,12 +117,12 @@ export class Visits {
   }
 }
 
-/** Throws NotObserved when a request was lost. */
+/** Throws if any request was lost. `when` describes the phase of the test in the error message. */
 export function noneLost({ asked, lost, reason }: Outcome, when: string): void {
   if (lost > 0) throw notObserved(`${lost} of ${asked} requests were lost ${when}: ${reason}.`)
 }
 
-/** `212 requests, 3 lost, 1 made anew`. */
+/** Formats traffic statistics, for example `212 requests, 3 lost`, followed by the number of retries if any. */
 export function describeVisits({ asked, lost, again }: Outcome): string {
   const anew = again === 0 ? '' : `, ${again} made anew as its way moved to another node`
   return `${asked} requests, ${lost === 0 ? 'none' : lost} lost${anew}`

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Waiting for something to be observed: as short as it takes, never longer than its deadline. */
+/** Polls for a condition with a timeout. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Fault } from '../src/lib/fault.ts'
 
@@ -8,14 +8,18 @@ export type NotObserved = Fault<{ code: 'notObserved' }>
 export const DEADLINE_MS = 5000
 const POLL_MS = 5
 
-/** Says what did not happen and which component to look at; it may look around first. */
+/** Builds the message for a timeout: what did not happen and which component to check. It may run diagnostics first. */
 export type Otherwise = () => string | Promise<string>
 
+/** Creates the error that reports an unmet expectation in a test or demo step. */
 export function notObserved(message: string): NotObserved {
   return new Fault({ code: 'notObserved' }, message)
 }
 
-/** Asks `probe` every few milliseconds until it has an answer; throws NotObserved with `otherwise` at the deadline. */
+/**
+ * Calls `probe` every few milliseconds and returns its first defined result. On timeout, throws an `ExpectationError`
+ * with the message from `describeFailure`.
+ */
 export async function until<T>(
   probe: () => T | undefined | Promise<T | undefined>,
   otherwise: Otherwise,

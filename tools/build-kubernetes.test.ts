@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which directory tools/build-kubernetes names, with stand-ins for what others have built. Nothing is built here. */
+/** Tests which directory tools/build-kubernetes prints, using stub binaries. Nothing is compiled. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -19,7 +19,7 @@ function programs(directory: string, names: readonly string[]): string {
   return directory
 }
 
-/** As setup-envtest leaves it. */
+/** A directory as setup-envtest creates it. */
 const assets = programs(join(scratch, 'envtest'), API)
 const version = /k8s\.io\/kubernetes v([0-9.]+)/.exec(readFileSync(join(MODULE, 'go.mod'), 'utf8'))?.[1]
 const cache = programs(join(scratch, `kubernetes-${version}`), [...API, ...NODE])
@@ -34,21 +34,21 @@ function build(level: string, variables: Readonly<Record<string, string>>) {
   return { status, stdout: stdout.trim(), stderr }
 }
 
-test('an API server comes from KUBEBUILDER_ASSETS, what nodes need from the cache: envtest has none of that', () => {
+test('build-kubernetes takes the API server from KUBEBUILDER_ASSETS and node binaries from the cache', () => {
   const variables = { KUBEBUILDER_ASSETS: assets }
   assert.deepEqual(build('api', variables), { status: 0, stdout: assets, stderr: '' })
   assert.deepEqual(build('node', variables), { status: 0, stdout: cache, stderr: '' })
   assert.deepEqual(build('api', {}), { status: 0, stdout: cache, stderr: '' })
 })
 
-test('a directory that lacks a program is refused by the name of both', () => {
+test('build-kubernetes rejects a directory with a missing binary and names both', () => {
   const poor = programs(join(scratch, 'poor'), ['etcd', 'kubectl'])
   const { status, stderr } = build('api', { KUBEBUILDER_ASSETS: poor })
   assert.equal(status, 1)
   assert.ok(stderr.includes(poor) && stderr.includes('kube-apiserver'), stderr)
 })
 
-test('who asks for a version by name, as make test-matrix does, cannot have KUBEBUILDER_ASSETS beside it', () => {
+test('build-kubernetes rejects KUBEBUILDER_ASSETS together with an explicit METALLB_KUBERNETES version', () => {
   for (const level of ['api', 'node']) {
     const { status, stdout, stderr } = build(level, { KUBEBUILDER_ASSETS: assets, METALLB_KUBERNETES: '1.34' })
     assert.deepEqual([status, stdout], [1, ''])

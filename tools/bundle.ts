@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `make build`: dist/ with the launcher, the bundle, its compiled code and the native part, all that an image needs besides Node.
- * One CommonJS file, because an ES module that imports node:http pulls undici in, at 13 MB a process.
+ * Implements `make build`: writes dist/ with the launcher, the bundle, its compiled code cache and the native addon,
+ * which is all that an image needs apart from Node. The bundle is one CommonJS file, because importing node:http from
+ * an ES module loads undici, which costs 13 MB per process.
  */
 import { execFile } from 'node:child_process'
 import { chmod, copyFile, mkdir, rm } from 'node:fs/promises'
@@ -13,8 +14,8 @@ import { buildPage } from './page.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 /**
- * The bundle alone, copied to a machine with Node, is a program too: `check` and `simulate` need nothing else. Images
- * have the pinned Node. In the plainest JavaScript, so that old versions get as far as the message.
+ * Oldest Node major version on which the standalone bundle runs; `check` and `simulate` need no other files. Images use
+ * the pinned Node version. The version check uses old JavaScript syntax, so that older versions can print the error.
  */
 const OLDEST_NODE = 22
 const BANNER = `#!/usr/bin/env node
@@ -23,7 +24,7 @@ if (parseInt(process.versions.node) < ${OLDEST_NODE}) {
   process.exit(1);
 }`
 
-/** Writes dist/ anew. Needs build/native/metallb.node (tools/build-native); throws what esbuild or the disk says. */
+/** Recreates dist/. Requires build/native/metallb.node (tools/build-native). Throws esbuild and file system errors. */
 export async function bundle(directory: string = join(ROOT, 'dist')): Promise<void> {
   await rm(directory, { recursive: true, force: true })
   await mkdir(directory, { recursive: true })
@@ -38,7 +39,7 @@ export async function bundle(directory: string = join(ROOT, 'dist')): Promise<vo
     format: 'cjs',
     sourcemap: 'external',
     legalComments: 'eof',
-    // The bundle's modules all stand where the bundle stands, the native part beside it.
+    // All bundled modules resolve paths relative to the bundle, with the native addon next to it.
     define: { 'import.meta.dirname': '__dirname', 'import.meta.filename': '__filename' },
     logOverride: { 'empty-import-meta': 'error' },
     logLevel: 'warning',
@@ -48,7 +49,7 @@ export async function bundle(directory: string = join(ROOT, 'dist')): Promise<vo
   await copyFile(join(ROOT, 'bin/metallb'), join(directory, 'metallb'))
   await chmod(join(directory, 'metallb'), 0o755)
   await copyFile(join(ROOT, 'bin/start.cjs'), join(directory, 'start.cjs'))
-  await copyFile(join(ROOT, 'docs/errors.md'), join(directory, 'errors.md')) // for `metallb explain`
+  await copyFile(join(ROOT, 'docs/errors.md'), join(directory, 'errors.md')) // Read by `metallb explain`.
   await copyFile(await buildPage(), join(directory, 'page.html'))
   await promisify(execFile)(join(ROOT, 'tools/compile-bundle'), [directory, process.execPath])
 }

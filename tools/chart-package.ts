@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A Helm chart as a package, as the index of a repository, and as an artefact for registries. `helm package` writes the
- * time into what it makes; this makes the same bytes each time.
+ * Builds the Helm chart's package, repository index and OCI artifact. Unlike `helm package`, which embeds the current
+ * time, the output is reproducible.
  */
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -16,7 +16,10 @@ type Chart = Readonly<{ name: string; version: string; annotations?: Readonly<Re
 const CONFIG = 'application/vnd.cncf.helm.config.v1+json'
 const CONTENT = 'application/vnd.cncf.helm.chart.content.v1.tar+gzip'
 
-/** Packs the chart in `directory` with its images in `registry`; `images` are their names, for Artifact Hub. */
+/**
+ * Packages the chart in `directory`, with `registry` as its default image registry. `images` are listed in the Artifact
+ * Hub annotation.
+ */
 export function packChart(directory: string, registry: string, images: readonly string[]): ChartPackage {
   const chart: Chart = parse(readFileSync(join(directory, 'Chart.yaml'), 'utf8'))
   const list = stringify(images.map((image) => ({ name: /([^/]+):/.exec(image)?.[1], image })))
@@ -34,13 +37,16 @@ export function packChart(directory: string, registry: string, images: readonly 
   }
 }
 
-/** The index.yaml of a repository that has only this package, beside it; `created` is an ISO time. */
+/**
+ * Renders the index.yaml of a Helm repository that contains only this package, in the same directory. `created` is an
+ * ISO 8601 time.
+ */
 export function indexOf({ metadata, content }: ChartPackage, file: string, created: string): string {
   const entry = { ...metadata, created, digest: digestOf(content).replace('sha256:', ''), urls: [basename(file)] }
   return stringify({ apiVersion: 'v1', entries: { [metadata.name]: [entry] }, generated: created })
 }
 
-/** Stores the package as `helm push` would. */
+/** Adds the package to an OCI layout in the format that `helm push` uses. */
 export function addChart(layout: Layout, { metadata, content }: ChartPackage): Descriptor {
   return layout.addManifest({ config: layout.add(CONFIG, metadata), layers: [layout.add(CONTENT, content)] })
 }

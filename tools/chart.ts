@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What Helm makes of the chart, and what of it is kept in the repository: the manifests for those who do not use Helm,
- * and the output for the example values, so that a change of the chart shows what it changes for whom. Before that, the
- * chart's defaults and keys in a form that its templates can read.
- * `node tools/chart.ts` writes these files; test/build/chart.test.ts compares them.
+ * Renders the Helm chart into the files that are checked in: plain manifests for users without Helm, and snapshots for
+ * the example values, which show whom a chart change affects. It first generates the chart's defaults and keys in a
+ * form that its templates can read.
+ *
+ * `node tools/chart.ts` writes these files, and a test verifies that they are up to date.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -22,13 +23,13 @@ const BANNER = `# SPDX-License-Identifier: Apache-2.0
 # Generated from deploy/helm/metallb and values.yaml: do not edit. Change those and run \`make generate\`.
 `
 
-/** Values for deploy/manifests/monitoring, in addition to those of deploy/manifests: as kube-prometheus names things. */
+/** Additional values for deploy/manifests/monitoring, using the names of kube-prometheus. */
 const MONITORING = `
 serviceMonitor.enabled=true prometheusRule.enabled=true serviceAccount=prometheus-k8s namespace=monitoring`
-/** The fleet controller may be installed later, and alerts about what is not there are silent. */
+/** Includes the fleet alerts, because the fleet controller may be installed later and they do not fire without it. */
 const FLEET = ['--set', 'fleet.enabled=true']
 
-/** The same for the dashboards, which need no operator. */
+/** Additional values for the Grafana dashboards, which need no Prometheus operator. */
 const DASHBOARDS = 'prometheus.dashboards.enabled=true,prometheus.dashboards.namespace=monitoring'
 
 type Schema = Readonly<{
@@ -37,7 +38,7 @@ type Schema = Readonly<{
   definitions?: Readonly<Record<string, Schema>>
 }>
 
-/** Values that people have: a file, or a field of an object in it. */
+/** Example values files, each with an optional path to the values inside the file. */
 const EXAMPLES: readonly [name: string, file: string, ...path: string[]][] = [
   ['homelab', 'examples/helm/homelab.yaml'],
   ['infrastructure-nodes', 'examples/helm/infrastructure-nodes.yaml'],
@@ -48,25 +49,25 @@ const EXAMPLES: readonly [name: string, file: string, ...path: string[]][] = [
   ['metallb', 'test/build/metallb-values.yaml'],
 ]
 
-/** The path of Helm, which is built if it is not there yet. */
+/** Returns the path of the Helm binary, building it first if necessary. */
 export function helmProgram(): string {
   const stdio = ['ignore', 'pipe', 'inherit'] as const
   return execFileSync(join(ROOT, 'tools/build-helm'), { encoding: 'utf8', stdio: [...stdio] }).trimEnd()
 }
 
-/** Runs Helm. Throws with what it says if it fails. */
+/** Runs Helm and returns its stdout. Throws with its error output on failure. */
 export function helm(args: readonly string[], input = ''): string {
   return execFileSync(helmProgram(), args, { input, encoding: 'utf8', stdio: 'pipe', maxBuffer: 1 << 24 })
 }
 
-/** `helm template` of a release `metallb` in the namespace metallb-system, with these values as YAML. */
+/** Runs `helm template` for the release `metallb` in metallb-system, with the given values as YAML. */
 export function render(values: string, ...flags: readonly string[]): string {
   const where = ['--namespace', 'metallb-system']
   const text = helm(['template', 'metallb', CHART, ...where, '--values', '-', ...flags], values)
-  return text.replaceAll('\n\n---\n', '\n---\n') // Helm 4 adds these lines, Helm 3 does not
+  return text.replaceAll('\n\n---\n', '\n---\n') // Helm 4 adds these blank lines and Helm 3 does not.
 }
 
-/** Path below the root of the checkout → text. */
+/** Returns the content of all checked-in files generated from the chart, keyed by repository-relative path. */
 export function keptOutputs(): ReadonlyMap<string, string> {
   const normal = sample('')
   const plain = readFileSync(join(ROOT, 'deploy/manifests/values.yaml'), 'utf8')
@@ -84,10 +85,10 @@ export function keptOutputs(): ReadonlyMap<string, string> {
   ])
 }
 
-/** The keys of a section, each with its own keys. Null for a value, whose keys are the user's business. */
+/** Tree of the chart's value keys. Null marks a leaf, below which keys are user-defined. */
 type Keys = { readonly [key: string]: Keys } | null
 
-/** All keys that the schema names. */
+/** Returns the tree of all keys in values.schema.json. */
 function keys(): Keys {
   const schema: Schema = JSON.parse(readFileSync(join(CHART, 'values.schema.json'), 'utf8'))
   const within = ({ $ref = '', properties }: Schema): Keys => {
@@ -97,7 +98,7 @@ function keys(): Keys {
   return within(schema)
 }
 
-/** The path of each value that has a default, such as controller.replicas, with this default. */
+/** Returns the path and default of each chart value that has one, such as controller.replicas. */
 export function defaults(): [path: string, value: unknown][] {
   const within = (path: string, value: unknown, known: Keys): [string, unknown][] => {
     if (known === null) return [[path, value]]
@@ -108,7 +109,9 @@ export function defaults(): [path: string, value: unknown][] {
   return within('', parse(readFileSync(join(CHART, 'values.yaml'), 'utf8')), keys())
 }
 
-/** Templates can read neither values.yaml nor the schema. */
+/**
+ * Generates files with the chart's defaults and keys, because templates can read neither values.yaml nor the schema.
+ */
 function readByTemplates(): [file: string, text: string][] {
   return [
     [DEFAULTS, BANNER + stringify(Object.fromEntries(defaults()))],
@@ -116,7 +119,7 @@ function readByTemplates(): [file: string, text: string][] {
   ]
 }
 
-/** What the Prometheus operator reads, without the Services, which metallb-native.yaml has. */
+/** Renders the Prometheus operator resources, without the Services, which are already in metallb-native.yaml. */
 function monitoring(plain: string): string {
   const shown = ['monitoring', 'alerts'].flatMap((name) => ['--show-only', `templates/${name}.yaml`])
   const set = MONITORING.trim()
@@ -130,7 +133,7 @@ function dashboards(plain: string): string {
   return render(plain, '--show-only', 'templates/dashboards.yaml', '--set', DASHBOARDS)
 }
 
-/** What `fleet.enabled` adds. */
+/** Renders only the objects that `fleet.enabled` adds. */
 function fleet(plain: string): string {
   const [without, all] = ['false', 'true'].map((value) => {
     return render(plain, '--set', `fleet.enabled=${value}`).split(/^(?=---\n)/m)
@@ -145,7 +148,10 @@ function valuesIn(file: string, path: readonly string[]): string {
   return stringify(values)
 }
 
-/** By template, because versions of Helm differ in the order. Of the CRDs, which repeat files/crds, only the start. */
+/**
+ * Renders the chart for a snapshot. Documents are sorted, because Helm versions order them differently, and CRDs are
+ * truncated, because they duplicate files/crds.
+ */
 function sample(values: string): string {
   const documents = render(values)
     .split(/^---\n/m)
@@ -157,7 +163,7 @@ function sample(values: string): string {
     .join('')
 }
 
-/** Unified, as `diff` prints it. */
+/** Returns a unified diff between two renderings. */
 function difference(before: string, now: string): string {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-chart-'))
   const file = join(directory, 'default.yaml')
@@ -170,7 +176,8 @@ function difference(before: string, now: string): string {
 
 if (import.meta.main) {
   try {
-    for (const [file, text] of readByTemplates()) writeFileSync(join(ROOT, file), text) // before Helm needs them
+    // Helm reads these files, so they are written first.
+    for (const [file, text] of readByTemplates()) writeFileSync(join(ROOT, file), text)
     for (const [file, text] of keptOutputs()) writeFileSync(join(ROOT, file), text)
   } catch (error) {
     process.stderr.write(`chart: ${reasonOf(error)}\n`)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What docs/configuration.md says beyond the CRDs. */
+/** Hand-written parts of docs/configuration.md, which is otherwise generated from the CRDs. */
 import type { AnnotationName, WRITTEN } from '../src/model/annotations.ts'
 
 export const INTRODUCTION = `<!-- Generated from the CRDs and docs/configuration.yaml by tools/generate.ts: do not edit. -->
@@ -32,7 +32,9 @@ enough.
 
 type Annotation = Readonly<{ meaning: string; initial: string }>
 
-/** By name, without the prefix. The type makes sure that none is missing. */
+/**
+ * Documentation of each Service annotation, keyed by name without the prefix. The type ensures that none is missing.
+ */
 export const ANNOTATIONS: Readonly<Record<AnnotationName | typeof WRITTEN, Annotation>> = {
   'address-pool': {
     meaning: 'Name of the IPAddressPool that gives the address.',

@@ -8,21 +8,69 @@ const closing = (tests: number, pass: number, fail: number, skipped = 0, todo = 
   'ℹ duration_ms 12.5\n'
 
 const CASES: [string, Counting, string, number, number, number, string[]][] = [
-  ['a check that passes', 'one', '', 0, 1, 0, []],
-  ['a check that fails', 'one', 'src/x.ts: no', 1, 0, 1, []],
-  ['tests that pass', 'tests', closing(7, 7, 0), 0, 7, 0, []],
-  ['a test that fails', 'tests', closing(7, 6, 1), 1, 6, 1, []],
-  ['a cancelled test is a failed one', 'tests', closing(7, 5, 1), 1, 5, 2, []],
-  ['no test at all', 'tests', closing(0, 0, 0), 0, 0, 1, ['it ran nothing']],
-  ['a skipped test', 'tests', closing(7, 6, 0, 1), 0, 6, 1, ['1 marked skipped: every test has to run']],
-  ['a test marked todo', 'tests', closing(7, 5, 0, 0, 2), 0, 5, 1, ['2 marked todo: every test has to run']],
-  ['a runner that died', 'tests', 'Segmentation fault', 139, 0, 1, ['it ended without its closing lines']],
-  ['an error that no count shows', 'tests', closing(7, 7, 0), 1, 7, 1, ['it exited with status 1']],
-  ['a test that prints closing lines', 'tests', closing(1, 1, 0) + closing(7, 6, 1), 1, 6, 1, []],
-  ['figures', 'figures', 'x 1 ms\n9 within bounds, 0 beyond\n', 0, 9, 0, []],
-  ['a figure beyond its bound', 'figures', '8 within bounds, 1 beyond\n', 1, 8, 1, []],
+  ['evaluateStageOutput passes a single check that exits with 0', 'one', '', 0, 1, 0, []],
+  ['evaluateStageOutput fails a single check that exits with an error', 'one', 'src/x.ts: no', 1, 0, 1, []],
+  ['evaluateStageOutput counts passed tests', 'tests', closing(7, 7, 0), 0, 7, 0, []],
+  ['evaluateStageOutput counts a failed test', 'tests', closing(7, 6, 1), 1, 6, 1, []],
+  ['evaluateStageOutput counts a cancelled test as failed', 'tests', closing(7, 5, 1), 1, 5, 2, []],
+  ['evaluateStageOutput fails a run without tests', 'tests', closing(0, 0, 0), 0, 0, 1, ['it ran no tests']],
   [
-    'a figure that is within its bound when it is measured again',
+    'evaluateStageOutput fails a run with a skipped test',
+    'tests',
+    closing(7, 6, 0, 1),
+    0,
+    6,
+    1,
+    ['1 marked skipped: every test has to run'],
+  ],
+  [
+    'evaluateStageOutput fails a run with todo tests',
+    'tests',
+    closing(7, 5, 0, 0, 2),
+    0,
+    5,
+    1,
+    ['2 marked todo: every test has to run'],
+  ],
+  [
+    'evaluateStageOutput fails if the test runner crashes before its summary',
+    'tests',
+    'Segmentation fault',
+    139,
+    0,
+    1,
+    ['it exited without printing a summary'],
+  ],
+  [
+    'evaluateStageOutput fails on a non-zero exit code without failed tests',
+    'tests',
+    closing(7, 7, 0),
+    1,
+    7,
+    1,
+    ['it exited with status 1'],
+  ],
+  [
+    'evaluateStageOutput ignores summary lines printed by a test',
+    'tests',
+    closing(1, 1, 0) + closing(7, 6, 1),
+    1,
+    6,
+    1,
+    [],
+  ],
+  ['figures', 'figures', 'x 1 ms\n9 within bounds, 0 beyond\n', 0, 9, 0, []],
+  [
+    'evaluateStageOutput counts a benchmark that exceeds its threshold as failed',
+    'figures',
+    '8 within bounds, 1 beyond\n',
+    1,
+    8,
+    1,
+    [],
+  ],
+  [
+    'evaluateStageOutput passes a benchmark that meets its threshold on retry',
     'figures',
     '0 within bounds, 1 beyond\n9 within bounds, 0 beyond\n',
     0,
@@ -30,17 +78,25 @@ const CASES: [string, Counting, string, number, number, number, string[]][] = [
     0,
     [],
   ],
-  ['a bench that died', 'figures', 'killed', 1, 0, 1, ['it ended without its closing lines']],
+  [
+    'evaluateStageOutput fails if the benchmark crashes before its summary',
+    'figures',
+    'killed',
+    1,
+    0,
+    1,
+    ['it exited without printing a summary'],
+  ],
 ]
 for (const [name, counting, output, code, passed, failed, complaints] of CASES) {
   test(name, () => assert.deepEqual(outcomeOf(counting, output, code), { counts: { passed, failed }, complaints }))
 }
 
-test('a failure is shown without the tests that passed', () => {
+test('stripPassedTests removes passed tests and suite headers from the output', () => {
   assert.equal(withoutPassed('✔ a\n▶ suite\n  ✔ inner\n✖ b\nℹ tests 3'), '✖ b\nℹ tests 3')
 })
 
-test('the reason of a failure is the beginning of its error, also where a run inside another one failed', () => {
+test('extractTestFailures returns the error of each failed test, including nested runs, and shortens long errors', () => {
   const inner = [
     '  test at test/inner.ts:9:3',
     '  ✖ it answers (12.5ms)',

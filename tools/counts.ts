@@ -2,12 +2,15 @@
 export type Counts = Readonly<{ passed: number; failed: number }>
 export type Outcome = Readonly<{ counts: Counts; complaints: readonly string[] }>
 
-/** How a stage counts what it did: by node's closing lines, by the bench's, or as a single check by its exit code. */
+/**
+ * How a CI stage's results are counted: from the node:test summary, from the benchmark summary, or as one check based
+ * on the exit code.
+ */
 export type Counting = 'tests' | 'figures' | 'one'
 
 /**
- * What came of a stage that printed `output` and exited with `code`. It failed if `failed` is not 0: a stage whose
- * numbers are missing, that ran nothing, left something out, or exited with an error that no number shows has failed.
+ * Evaluates a CI stage from its output and exit code. The stage failed if `failed` is not 0, which includes a missing
+ * summary, no tests run, skipped tests, and a non-zero exit code without a counted failure.
  */
 export function outcomeOf(counting: Counting, output: string, code: number): Outcome {
   switch (counting) {
@@ -20,7 +23,7 @@ export function outcomeOf(counting: Counting, output: string, code: number): Out
   }
 }
 
-/** What came of a stage whose commands ended with `outcomes`. */
+/** Combines the results of a CI stage's commands. */
 export function sumOf(outcomes: readonly Outcome[]): Outcome {
   const sum = (count: keyof Counts) => outcomes.reduce((total, { counts }) => total + counts[count], 0)
   return {
@@ -44,7 +47,7 @@ function testCounts(output: string): Counts | undefined {
   return tests === undefined || passed === undefined ? undefined : { passed, failed: tests - passed - left }
 }
 
-/** A test that does not run proves nothing; on this project none may be skipped, here or in CI. */
+/** Reports skipped and todo tests, which this project forbids both locally and in CI. */
 function leftOut(output: string): string[] {
   return ['skipped', 'todo'].flatMap((name) => {
     const count = closing(output, name) ?? 0
@@ -53,18 +56,18 @@ function leftOut(output: string): string[] {
 }
 
 function figureCounts(output: string): Counts | undefined {
-  // The last: a bench that is measured again says before what was beyond.
+  // Use the last summary, because a benchmark that is retried first prints the failed attempt.
   const line = [...output.matchAll(/^(\d+) within bounds, (\d+) beyond$/gm)].at(-1)
   return line ? { passed: Number(line[1]), failed: Number(line[2]) } : undefined
 }
 
-/** The number of node's last `ℹ name N` line; a test may print such a line itself, the last word is node's. */
+/** Returns N from the last `ℹ name N` line. A test may print such a line too, but node's summary comes last. */
 function closing(output: string, name: string): number | undefined {
   const last = [...output.matchAll(new RegExp(`^ℹ ${name} (\\d+)$`, 'gm'))].at(-1)
   return last ? Number(last[1]) : undefined
 }
 
-/** What of a test run's output explains a failure: everything but the tests that passed. */
+/** Removes the lines of passed tests from test output, leaving what explains a failure. */
 export function withoutPassed(output: string): string {
   return output
     .split('\n')
@@ -73,15 +76,15 @@ export function withoutPassed(output: string): string {
 }
 
 /**
- * Lines at the beginning of an error say what was expected, and lines at its end what the test looked at last. A stack
- * trace, and the compared values again, follow.
+ * The first lines of an error state the expectation, and the last lines show the last observed state. The stack trace
+ * and the repeated values that follow are omitted.
  */
 const FIRST_LINES = 5
 const LAST_LINES = 8
 
 /**
- * Returns each failed test with the first and last lines of its error. Some tests run others in another process, and fail with
- * the output of that run. They are left out, because the tests that failed in that run are listed.
+ * Returns each failed test with the first and last lines of its error. Wrapper tests that run other tests in a child
+ * process are omitted, because the failed inner tests are listed.
  */
 export function reasonsOf(output: string): string[] {
   const lines = output.split('\n').map((line) => line.trim())

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The CRDs against their contract: users of MetalLB apply the same objects, read the same columns of `kubectl get` and
- * get the same defaults. Written out by hand, so that a change of a CRD has to be made on purpose.
+ * Verifies the CRDs' compatibility contract: MetalLB users can apply the same objects and get the same `kubectl get`
+ * columns and defaults. The expectations are hand-written, so that every CRD change is deliberate.
  */
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -14,7 +14,9 @@ import { CRDS, isLabelSelector, readCrds } from './crd.ts'
 const ROOT = join(import.meta.dirname, '..')
 const METALLB = 'metallb.io'
 
-/** `path!` is required; then type or format, range, words of an enum, default. `selector`: a LabelSelector. */
+/**
+ * Expected fields as `path: type range enum = default`. `!` marks a required field, and `selector` is a LabelSelector.
+ */
 const FIELDS: Readonly<Record<string, readonly string[]>> = {
   'AddressReservation v1alpha1': [
     'spec: object',
@@ -333,13 +335,13 @@ function typeOf(field: Structural): string {
   return field.format ?? (field.type === 'integer' ? 'int' : field.type)
 }
 
-test('every kind and version has exactly these fields', () => {
+test('every CRD kind and version has exactly the expected fields', () => {
   const crds = readCrds(ROOT)
   const found = crds.map(({ kind, version, schema }) => [`${kind} ${version}`, [...fieldsOf(schema, '')]])
   assert.deepEqual(Object.fromEntries(found), FIELDS)
 })
 
-test('every field says what it is', () => {
+test('every CRD field has a description', () => {
   const silent: string[] = []
   const visit = (schema: Structural, path: string): void => {
     if (!schema.description && !path.endsWith('metadata') && !path.endsWith('[]')) silent.push(path)
@@ -369,7 +371,10 @@ function load(file: string): Crd {
   return crd
 }
 
-/** `name jsonPath type`, with ` wide` for priority 10: shown by `kubectl get -o wide` only. */
+/**
+ * Expected printer columns as `name jsonPath type`. ` wide` means priority 10, which is shown only by `kubectl get -o
+ * wide`.
+ */
 const COLUMNS: [plural: string, versions: string[], columns: string[], group?: string][] = [
   [
     'addressreservations',
@@ -494,7 +499,7 @@ const COLUMNS: [plural: string, versions: string[], columns: string[], group?: s
   ],
 ]
 for (const [plural, versions, columns, group = METALLB] of COLUMNS) {
-  test(`${plural}: names, versions and the columns of kubectl get`, () => {
+  test(`the ${plural} CRD has the expected names, versions and printer columns`, () => {
     const { metadata, spec } = load(`${plural}.${group}.yaml`)
     assert.equal(metadata.name, `${plural}.${group}`)
     assert.deepEqual([spec.group, spec.scope, spec.names['plural']], [group, 'Namespaced', plural])
@@ -504,7 +509,8 @@ for (const [plural, versions, columns, group = METALLB] of COLUMNS) {
       versions,
     )
     for (const version of spec.versions) {
-      // One request creates a note of the controller with its status.
+      // There is no status subresource, so that the controller can create a retention record with its status in one
+      // request.
       const subresources = plural === 'addressreservations' ? undefined : { status: {} }
       assert.deepEqual([version['served'], version['subresources']], [true, subresources])
       assert.equal(version['storage'], version.name === versions.at(-1))
@@ -517,12 +523,12 @@ function columnText({ name, jsonPath, type, priority }: Column): string {
   return `${name} ${jsonPath} ${type}${priority === 10 ? ' wide' : ''}`
 }
 
-test('there is one file per kind, and nothing else', () => {
+test('the CRD directory contains exactly one file per kind', () => {
   const kinds = COLUMNS.map(([plural, , , group = METALLB]) => `${plural}.${group}.yaml`)
   assert.deepEqual(readdirSync(join(ROOT, CRDS)), kinds)
 })
 
-test('BGPPeer v1beta1 is deprecated in words and converted by the webhook', () => {
+test('BGPPeer v1beta1 has a deprecation warning and a conversion webhook', () => {
   const { spec } = load('bgppeers.metallb.io.yaml')
   const old = spec.versions.find((version) => version.name === 'v1beta1')
   assert.deepEqual(
@@ -570,7 +576,7 @@ const CEL: [plural: string, messages: string[]][] = [
   ['servicebgpstatuses', ['Value is immutable', 'Value is immutable', 'Value is immutable']],
   ['servicel2statuses', ['Value is immutable', 'Value is immutable', 'Value is immutable']],
 ]
-test('the CEL rules are these, and none makes enableGracefulRestart immutable', () => {
+test('the CRDs have exactly the expected CEL rules, and none makes enableGracefulRestart immutable', () => {
   const found = COLUMNS.map(([plural, , , group = METALLB]): [string, string[]] => {
     const text = readFileSync(join(ROOT, CRDS, `${plural}.${group}.yaml`), 'utf8')
     const messages: string[] = []

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the CRDs of the chart, the schema from which types and validation data are generated. */
+/** Reads the Helm chart's CRDs, from whose schemas the TypeScript types and validation data are generated. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { parse } from 'yaml'
 import type { Structural } from '../src/manifests/structural.ts'
 
-/** The folder of the CRDs, below the root of the checkout. */
+/** Directory of the CRDs, relative to the repository root. */
 export const CRDS = 'deploy/helm/metallb/files/crds'
 
 export type CrdVersion = Readonly<{
@@ -29,7 +29,7 @@ type Manifest = Readonly<{
   }>
 }>
 
-/** Every kind and version of `<root>/<CRDS>`, in the order of file names and of versions in a file. */
+/** Returns every kind and version of the CRDs, ordered by file name and then as listed in each file. */
 export function readCrds(root: string): CrdVersion[] {
   const folder = join(root, CRDS)
   const files = readdirSync(folder).filter((file) => file.endsWith('.metallb.io.yaml'))
@@ -42,7 +42,7 @@ export function readCrds(root: string): CrdVersion[] {
   })
 }
 
-/** What `Structural` holds. A word that is not here would be in the CRD and silently not be checked offline. */
+/** Schema keywords that offline validation supports. Any other keyword in a CRD would be silently ignored by it. */
 const WORDS = new Set(
   'type description properties additionalProperties required items default nullable enum format minimum maximum minItems maxItems minLength maxLength pattern'.split(
     ' ',
@@ -59,7 +59,10 @@ function requireKnownWords(schema: Structural, where: string): void {
   for (const part of [schema.items, schema.additionalProperties]) if (part) requireKnownWords(part, where)
 }
 
-/** Without what validates nothing here: descriptions and the extensions that only the API server reads. */
+/**
+ * Returns a copy of a schema without descriptions and `x-kubernetes-` extensions, which offline validation does not
+ * use.
+ */
 export function bare(schema: unknown): unknown {
   return JSON.parse(JSON.stringify(schema, dropWords))
 }
@@ -85,7 +88,10 @@ const LABEL_SELECTOR: Structural = {
   },
 }
 
-/** Whether this is the standard LabelSelector, which gets one name instead of a copy at every place. */
+/**
+ * Returns whether a schema is the standard LabelSelector, which is generated as one shared type instead of inline
+ * copies.
+ */
 export function isLabelSelector(schema: unknown): boolean {
   return typeof schema === 'object' && isDeepStrictEqual(bare(schema), LABEL_SELECTOR)
 }

@@ -10,7 +10,7 @@ import { emitConfiguration } from './emit-configuration.ts'
 const ROOT = join(import.meta.dirname, '..')
 const EXAMPLES = 'docs/configuration.yaml'
 
-/** Fields that do nothing, or whose default is nearly always right. */
+/** Fields that need no example, because they have no effect or their default is almost always right. */
 const WITHOUT_EXAMPLE = [
   'disableMP',
   'passwordSecret.key',
@@ -18,7 +18,10 @@ const WITHOUT_EXAMPLE = [
   'metallb.io/ip-allocated-from-pool',
 ]
 
-/** The last three are optional in the schemas, and mean nothing if they are missing. */
+/**
+ * Fields documented as required. The last three are optional in the schemas, but their parent is meaningless without
+ * them.
+ */
 const REQUIRED = [
   'addresses',
   'preferredNodeSelectors[].preference',
@@ -38,7 +41,7 @@ const rows = page
   .filter((line) => /^\| `.* \| .* \| .* \| .* \|$/.test(line))
   .map((line) => line.slice(2, -2).split(' | '))
 
-test('metallb check finds nothing to complain about in the examples', () => {
+test('metallb check --strict reports no problems in the configuration reference examples', () => {
   const { stdout, status } = spawnSync(join(ROOT, 'bin/metallb'), ['check', '--strict', EXAMPLES], {
     cwd: ROOT,
     encoding: 'utf8',
@@ -47,20 +50,20 @@ test('metallb check finds nothing to complain about in the examples', () => {
   assert.equal(status, 0)
 })
 
-test('every field has an example, except for those that nobody sets', () => {
+test('the configuration reference has an example for every field that users normally set', () => {
   assert.ok(rows.length > 60, `only ${rows.length} fields`)
   const without = rows.filter(([, , , example]) => example === '–').map(([name = '']) => name.replaceAll('`', ''))
   assert.deepEqual(without, WITHOUT_EXAMPLE)
 })
 
-test('every field that the schema does not require says what happens without it', () => {
+test('the configuration reference documents a default for every optional field', () => {
   const required = rows
     .filter(([, , initial]) => initial === '*required*')
     .map(([name = '']) => name.replaceAll('`', ''))
   assert.deepEqual(required, REQUIRED)
 })
 
-test('a description is split into its meaning and its default, and names of fields are marked', () => {
+test("the configuration reference splits off a field's default and formats field names as code", () => {
   assert.ok(
     rows.some(
       (cells) =>

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** docs/configuration.md: the fields that users write, as the CRDs describe them, with examples from one YAML file. */
+/**
+ * Generates docs/configuration.md: the user-settable fields with their CRD descriptions, and examples from
+ * docs/configuration.yaml.
+ */
 import { parse, stringify } from 'yaml'
 import { isRecord } from '../src/lib/unchecked.ts'
 import type { FieldPath, Structural } from '../src/manifests/structural.ts'
 import { ANNOTATIONS, AROUND_SERVICES, INTRODUCTION } from './configuration-text.ts'
 import { type CrdVersion, isLabelSelector } from './crd.ts'
 
-/** The kinds that users write, in the order in which they need them. */
+/** Kinds that users create, in the order in which they typically need them. */
 const KINDS = [
   'IPAddressPool',
   'L2Advertisement',
@@ -18,10 +21,10 @@ const KINDS = [
   'GlobalService',
 ]
 
-/** One document of the YAML file. `title` is the comment above it. */
+/** One YAML document of the examples file. `title` is its leading comment. */
 type Example = Readonly<{ title: string; text: string; value: unknown; kind: string }>
 
-/** The page. `examples` is the text of docs/configuration.yaml. */
+/** Renders docs/configuration.md. `examples` is the content of docs/configuration.yaml. */
 export function emitConfiguration(crds: readonly CrdVersion[], examples: string): string {
   const given = readExamples(examples)
   const sections = KINDS.map((kind) => {
@@ -33,7 +36,7 @@ export function emitConfiguration(crds: readonly CrdVersion[], examples: string)
   return [INTRODUCTION, ...sections, serviceSection(services)].join('\n')
 }
 
-/** The documents of a file, without the first, which says what the file is. */
+/** Parses the documents of the examples file, except the first, which is the file header. */
 function readExamples(file: string): readonly Example[] {
   let last = ''
   return file
@@ -43,7 +46,7 @@ function readExamples(file: string): readonly Example[] {
       const [, comment = '', text = ''] = /^((?:#.*\n)*)([\s\S]*)$/.exec(document) ?? []
       const value: unknown = parse(text)
       const kind = isRecord(value) && typeof value['kind'] === 'string' ? value['kind'] : ''
-      // A Secret belongs to the object that names it, which is the one before.
+      // A Secret is shown with the preceding object, which references it.
       last = kind === 'Secret' ? last : kind
       return { title: comment.replaceAll(/^# ?/gm, '').trimEnd(), text, value, kind: last }
     })
@@ -68,7 +71,7 @@ const shownExample = ({ title, text }: Example) => `${title === '' ? '' : `${tit
 
 type Field = Readonly<{ path: FieldPath; field: Structural }>
 
-/** All fields below `schema`. Those of label selectors are the same everywhere, and described once. */
+/** Returns all fields under a schema, except those of label selectors, which are documented once. */
 function fieldsOf(schema: Structural | undefined, path: FieldPath): readonly Field[] {
   if (!schema || isLabelSelector(schema)) return []
   if (schema.items) return fieldsOf(schema.items, [...path, 0])
@@ -78,7 +81,7 @@ function fieldsOf(schema: Structural | undefined, path: FieldPath): readonly Fie
   })
 }
 
-/** `preferredNodeSelectors[].weight` */
+/** Formats a field path, for example `preferredNodeSelectors[].weight`. */
 function nameOf(path: FieldPath): string {
   return path
     .map((part) => (typeof part === 'number' ? '[]' : `.${part}`))
@@ -86,7 +89,7 @@ function nameOf(path: FieldPath): string {
     .slice(1)
 }
 
-/** The value at the path; undefined if there is none. */
+/** Returns the value at a path, or undefined if there is none. */
 function valueAt(value: unknown, path: FieldPath): unknown {
   return path.reduce<unknown>((at, part) => {
     if (typeof part === 'number') return Array.isArray(at) ? at[part] : undefined
@@ -94,16 +97,16 @@ function valueAt(value: unknown, path: FieldPath): unknown {
   }, value)
 }
 
-/** The value as YAML on one line. */
+/** Formats a value as single-line YAML in a code span. */
 function code(value: unknown): string {
   if (value === undefined) return '–'
   return `\`${stringify(value, { collectionStyle: 'flow', flowCollectionPadding: false, lineWidth: 0 }).trimEnd()}\``
 }
 
-/** Names of fields and flags in a sentence get the type of code. */
+/** Wraps the field names and flags in a description in code spans. */
 const marked = (text: string) => text.replaceAll(/(?<!\S)(?:--[a-z-]+|[a-z]+[A-Z]\w+)/g, '`$&`')
 
-/** Descriptions of optional fields end with `Default: …`, for those who read them with `kubectl explain`. */
+/** Splits off the trailing `Default: …` that descriptions of optional fields include for `kubectl explain`. */
 function splitDefault(description: string): Readonly<{ meaning: string; initial: string }> {
   const [, meaning = description, initial = '*required*'] = /^(.*?) ?Default: (.*?)\.?$/.exec(description) ?? []
   return { meaning, initial }

@@ -9,7 +9,10 @@ import { emitForbiddenPattern } from './emit-forbidden-pattern.ts'
 
 const PATTERN = new RegExp(emitForbiddenPattern())
 
-/** The ends of each forbidden network, and every address that differs from one of them in a single bit. */
+/**
+ * The first and last address of each forbidden network, and every address that differs from one of them in a single
+ * bit.
+ */
 const SAMPLES: readonly Ip[] = Object.keys(FORBIDDEN_NETWORKS).flatMap((text) => {
   const cidr = parseCidr(text)
   assert.ok(cidr, text)
@@ -37,7 +40,7 @@ function listSpellings(ip: Ip): readonly string[] {
   return [text.toUpperCase(), padded.join(':'), groups.join(':'), dotted, ...compressed]
 }
 
-test('the pattern of the guard and the fleet controller forbid the same addresses', () => {
+test("the admission policy's pattern forbids the same addresses as the fleet controller", () => {
   for (const text of SAMPLES.map(formatIp)) {
     const ip = parseIp(text)
     assert.ok(ip)
@@ -45,7 +48,7 @@ test('the pattern of the guard and the fleet controller forbid the same addresse
   }
 })
 
-test('the pattern of the guard matches every spelling of a forbidden address', () => {
+test("the admission policy's pattern matches every notation of a forbidden address", () => {
   const forbidden = SAMPLES.filter((ip) => networksAround(ip, []).length > 0)
   for (const text of forbidden.flatMap(listSpellings)) assert.ok(PATTERN.test(text), text)
 })

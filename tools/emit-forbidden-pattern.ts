@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Turns the forbidden networks into one regular expression for the chart's guard.yaml. The policy has to work on Kubernetes 1.30,
- * whose CEL does not yet accept the functions `ip` and `cidr` in new policies.
+ * Compiles the forbidden networks into one regular expression for the chart's admission policy (guard.yaml). The policy
+ * must work on Kubernetes 1.30, whose CEL does not yet allow the `ip` and `cidr` functions in new policies.
  */
 import { FORBIDDEN_NETWORKS } from '../src/fleet/forbidden-networks.ts'
 import { type Cidr, parseCidr } from '../src/lib/prefix.ts'
 
-/** Upper case, zones, leading zeros and dotted decimal in IPv6. The controller writes none of them (RFC 5952). */
+/**
+ * Patterns for non-canonical notation: upper case, zones, leading zeros and dotted decimal in IPv6. The controller
+ * never writes these (RFC 5952).
+ */
 const UNUSUAL_SPELLINGS = ['[^0-9a-f.:]', '(^|[.:])0[0-9a-f]', ':.*[.]']
 
 const NOTATIONS = {
@@ -14,7 +17,9 @@ const NOTATIONS = {
   ipv6: { width: 128, groupBits: 16, radix: 16, separator: ':' },
 } as const
 
-/** Returns a pattern, valid in RE2 and JavaScript, that matches every spelling of every forbidden address. */
+/**
+ * Returns a regular expression, valid in RE2 and JavaScript, that matches every notation of every forbidden IP address.
+ */
 export function emitForbiddenPattern(): string {
   const networks = Object.keys(FORBIDDEN_NETWORKS).map((text) => {
     const cidr = parseCidr(text)
@@ -39,7 +44,10 @@ function matchNetwork({ family, first, prefixBits }: Cidr): string {
   return pattern.replaceAll(/(?:0\?:){2,}/g, '(0?:)+')
 }
 
-/** Returns a pattern for exactly these texts. First characters with the same continuations share a character class. */
+/**
+ * Returns a pattern that matches exactly the given strings. First characters with the same suffixes share a character
+ * class.
+ */
 function matchAny(texts: readonly string[]): string {
   const byFirst = Map.groupBy(
     texts.filter((text) => text !== ''),

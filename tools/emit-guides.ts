@@ -3,7 +3,7 @@
 import { BLOCKS, type Place } from '../test/cluster/guide-blocks.ts'
 import { fileOf } from '../test/cluster/guide-places.ts'
 
-/** By the first number of their blocks. */
+/** Guide titles, indexed by the first number of their block IDs. */
 const GUIDES = [
   'How to Configure MetalLB for Multi-Cluster Load Balancing',
   'How to Configure MetalLB for High Availability',
@@ -11,7 +11,7 @@ const GUIDES = [
   'Load Balancing with MetalLB',
   'A guide for enterprises: MetalLB with BGP, zones, classes, network policies and monitoring',
 ]
-/** What a test tries a block with, by the beginning of its path; the first that fits. */
+/** Describes how a code block is tested, keyed by the path prefix of the test file. The first match wins. */
 const TRIED_WITH = {
   'test/worlds/': 'simulation',
   'test/build/': 'Helm',
@@ -35,7 +35,10 @@ works with the change that the table names. If a block is **refused**, the table
 each guide. The last column links to the tests that show the outcome, and says what they use.
 `
 
-/** docs/dev/guides-tested.md */
+/**
+ * Renders docs/dev/guides-tested.md, which lists the test outcome of each code block in five third-party MetalLB
+ * guides.
+ */
 export function emitGuides(): string {
   const guides = GUIDES.map((title, guide) => {
     const blocks = BLOCKS.filter(([id]) => id.startsWith(`${guide}.`))

@@ -5,7 +5,7 @@ import { bare, type CrdVersion, isLabelSelector } from './crd.ts'
 
 const SELECTOR = 'LABEL_SELECTOR'
 
-/** The schemas as TypeScript data, so that validation needs no file at run time. */
+/** Renders the CRD schemas as a TypeScript module, so that validation reads no files at run time. */
 export function emitSchemas(crds: readonly CrdVersion[], banner: string): string {
   const selector = JSON.stringify(bare(firstSelector(crds)))
   const groups = Map.groupBy(crds, (crd) => crd.group)

@@ -3,7 +3,7 @@
 import type { Structural } from '../src/manifests/structural.ts'
 import { type CrdVersion, isLabelSelector } from './crd.ts'
 
-/** One readonly TypeScript type per kind, version and section (spec, status) that has fields. */
+/** Renders one readonly TypeScript type for each CRD kind, version and section (spec, status) that has fields. */
 export function emitTypes(crds: readonly CrdVersion[], banner: string): string {
   const sections = crds.flatMap((crd) =>
     (['spec', 'status'] as const).flatMap((section) => {
@@ -21,7 +21,7 @@ export type LabelSelector = Readonly<{
 ${sections.join('\n')}`
 }
 
-/** The stored version has the plain name; others carry their version: BGPPeerV1Beta1Spec. */
+/** Returns the type name for a CRD section. Only non-storage versions include the version, as in BGPPeerV1Beta1Spec. */
 function typeName({ kind, version, storage }: CrdVersion, section: string): string {
   const suffix = storage
     ? ''

@@ -20,7 +20,10 @@ function generate(root: string, ...options: string[]): { status: number | null; 
   return { status, output: stdout + stderr }
 }
 
-/** A checkout with nothing but the manifests and what is generated from them. */
+/**
+ * Creates a temporary checkout that contains only the generator's inputs and outputs, with the BGPPeer CRD modified by
+ * `change`.
+ */
 function checkout(change: (crd: string) => string): string {
   const root = mkdtempSync(join(tmpdir(), 'metallb-generate-'))
   for (const path of [CRDS, 'docs/configuration.yaml', ...GENERATED])
@@ -30,7 +33,7 @@ function checkout(change: (crd: string) => string): string {
   return root
 }
 
-test('the generated files of this checkout match its CRDs', () => {
+test('the checked-in generated files are up to date with the CRDs', () => {
   assert.deepEqual(generate(ROOT, '--check'), { status: 0, output: '' })
 })
 
@@ -42,7 +45,7 @@ const CHANGES: [name: string, from: string, to: string, stale: string[]][] = [
   ['a printer column', 'name: Multi Hops', 'name: Hops', []],
 ]
 for (const [name, from, to, stale] of CHANGES) {
-  test(`a change of ${name} in a CRD makes ${stale.length} generated files stale, and generating cures that`, () => {
+  test(`generate --check reports ${stale.length} stale files after changing ${name} in a CRD, and none after regenerating`, () => {
     const root = checkout((crd) => {
       assert.ok(crd.includes(from))
       return crd.replace(from, to)
@@ -60,11 +63,16 @@ for (const [name, from, to, stale] of CHANGES) {
 }
 
 const REFUSED: [name: string, from: string, to: string, message: RegExp][] = [
-  ['a keyword that nothing here checks', 'maximum: 254', 'multipleOf: 2', /ttlSecurityHops.*"multipleOf"/],
-  ['a default that is no scalar', 'default: 120s', 'default: {}', /restartTime.*scalar defaults/],
+  [
+    'a schema keyword that offline validation does not support',
+    'maximum: 254',
+    'multipleOf: 2',
+    /ttlSecurityHops.*"multipleOf"/,
+  ],
+  ['a non-scalar default', 'default: 120s', 'default: {}', /restartTime.*scalar defaults/],
 ]
 for (const [name, from, to, message] of REFUSED) {
-  test(`${name} is refused`, () => {
+  test(`generate rejects a CRD with ${name}`, () => {
     const root = checkout((crd) => crd.replace(from, to))
     try {
       const { status, output } = generate(root)

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Generates from the CRDs of the chart what the code needs of them: TypeScript types, and the schemas as data. For users, it
- * generates the page about the configuration, and the one about tested guides. For the chart, it generates the pattern of
- * forbidden addresses.
- * `node tools/generate.ts` writes the files; `--check` writes nothing and exits 1 naming each file that is out of date.
+ * Generates TypeScript types and schema data from the chart's CRDs, the configuration reference and the list of tested
+ * guides for the docs, and the forbidden address pattern for the chart.
+ *
+ * `node tools/generate.ts` writes the files. With `--check` it writes nothing, lists the files that are out of date,
+ * and exits with 1 if there are any.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -19,7 +20,7 @@ const BANNER = `// SPDX-License-Identifier: Apache-2.0
 // Generated from the CRDs of the chart by tools/generate.ts: do not edit. Change the CRD and run \`make generate\`.
 `
 
-/** Path below `root` → text, of every generated file. */
+/** Returns the content of every generated file, keyed by its path relative to `root`. */
 function generate(root: string): ReadonlyMap<string, string> {
   const crds = readCrds(root)
   return new Map([

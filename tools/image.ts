@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `make image`: the images controller, speaker and connections for this machine in build/image/*.tar, archives that
- * `docker load`, `ctr images import` and `skopeo copy docker-archive:` read. With the argument `debug`, each also with the
- * tag -debug. tools/release.ts makes the same images for both architectures.
+ * Implements `make image`: builds the controller, speaker and connections images for the host architecture as
+ * build/image/*.tar, which `docker load`, `ctr images import` and `skopeo copy docker-archive:` can read. The argument
+ * `debug` also builds the -debug tags. tools/release.ts builds the same images for both architectures.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
@@ -14,16 +14,16 @@ const ROOT = join(import.meta.dirname, '..')
 const IMAGES = join(ROOT, 'build/image')
 
 export const VERSION = `v${manifest.version}`
-/** Where images are when nobody says where: on the machine. */
+/** Default image repository, for images that are loaded locally instead of pulled from a registry. */
 export const HERE = 'localhost/metallb-ts'
-/** What `uname -m`, registries and Node call the machines that images are for. */
+/** Supported image platforms, with their names in `uname -m`, OCI and Node. */
 export const PLATFORMS = [
   { machine: 'x86_64', architecture: 'amd64', node: 'x64' },
   { machine: 'aarch64', architecture: 'arm64', node: 'arm64' },
 ] as const
 export type Platform = (typeof PLATFORMS)[number]
 
-/** That of this machine. */
+/** Returns the image platform of the current machine. Throws if it is unsupported. */
 export function ownPlatform(): Platform {
   const own = PLATFORMS.find(({ node }) => node === process.arch)
   if (!own) throw new Error(`there are no images for ${process.arch}`)
@@ -37,9 +37,9 @@ const labels = {
   'org.opencontainers.image.licenses': manifest.license,
 }
 /**
- * Controller and speaker have the same content and different entry points, so that args work without a command, as in
- * MetalLB's. The others run as root, but the manifest leaves the speaker only NET_RAW, and `connections` only NET_ADMIN.
- * `folders` are those of tools/image-files, one for each layer.
+ * Configuration of each container image. Controller and speaker have the same content but different entry points, so
+ * that `args` work without a `command`, as in MetalLB. Only the controller runs as non-root; the manifests limit the
+ * speaker to NET_RAW and `connections` to NET_ADMIN. `folders` are outputs of tools/image-files, one per layer.
  */
 export const PROGRAMS = {
   controller: { entrypoint: '/controller', user: '65534:65534', labels, folders: ['system', 'metallb'] },
@@ -47,13 +47,13 @@ export const PROGRAMS = {
   connections: { entrypoint: '/connections', labels, folders: ['connections'] },
 } as const satisfies Record<string, Program & { folders: readonly string[] }>
 
-/** Collects the files of the images for a machine in `directory`: a folder for each layer. */
+/** Collects the image files for an architecture in `directory`, with one subdirectory per layer. */
 export function collectFiles(machine: Platform['machine'], directory: string, ...debug: readonly 'debug'[]): void {
   const command = [machine, directory, ...debug]
   execFileSync(join(ROOT, 'tools/image-files'), command, { stdio: ['ignore', 'ignore', 'inherit'] })
 }
 
-/** Returns a function that gives the layers of folders in `directory`. It packs each folder once. */
+/** Returns a function that converts subdirectories of `directory` to image layers, packing each only once. */
 export function packer(
   layout: Layout,
   directory: string,
@@ -78,7 +78,8 @@ function main(debug: readonly 'debug'[]): void {
     const layersOf = packer(layout, work, false)
     for (const [name, program] of Object.entries(PROGRAMS)) {
       for (const kind of ['', ...debug.map((word) => `-${word}`)]) {
-        // `connections` gets no tools beside NET_ADMIN. It has the tag, because `image.tag` names all three images.
+        // `connections` has NET_ADMIN, so it gets no debug tools. It still gets the tag, because `image.tag` applies to
+        // all three images.
         const tools = kind && name !== 'connections' ? debug : []
         const image = layout.addImage(architecture, layersOf([...program.folders, ...tools]), program)
         layout.archive(image, `${HERE}/${name}:${VERSION}${kind}`, join(IMAGES, `${name}${kind}.tar`))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Makes the page of src/programs/page/: one HTML file with its script and its style inside. Its policy allows this script
- * and this style by their hashes, and connections only to where the page is from.
+ * Builds the web UI as one HTML file with inline script and style. Its Content Security Policy allows only these two,
+ * by hash, and only same-origin connections.
  */
 import { createHash } from 'node:crypto'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
@@ -11,7 +11,10 @@ import { build } from 'esbuild'
 const ROOT = join(import.meta.dirname, '..')
 const SOURCES = join(ROOT, 'src/programs/page')
 
-/** Writes the file and returns its path, where a checkout looks for it. Throws what esbuild or the disk says. */
+/**
+ * Writes the web UI's HTML file to the location used when running from a checkout, and returns its path. Throws esbuild
+ * and file system errors.
+ */
 export async function buildPage(): Promise<string> {
   const path = join(ROOT, 'build/page.html')
   const [script, style] = await Promise.all([compact('main.ts'), compact('style.css')])

@@ -19,13 +19,13 @@ const CHANGELOG = `# Changelog
 `
 
 const CASES: [string, string, string | undefined][] = [
-  ['a version with its date', '1.10.0', '### Added\n\n- A thing.'],
-  ['a version in brackets, at the end', '1.1.0', '- Another thing.'],
+  ['a heading with a date', '1.10.0', '### Added\n\n- A thing.'],
+  ['a bracketed version in the last section', '1.1.0', '- Another thing.'],
   ['an empty section', 'Unreleased', undefined],
-  ['the beginning of another version', '1.1', undefined],
+  ['a prefix of another version', '1.1', undefined],
 ]
 for (const [name, version, notes] of CASES) {
-  test(`${name}: ${notes === undefined ? 'no notes' : 'its notes'}`, () => {
+  test(`extractReleaseNotes returns ${notes === undefined ? 'nothing' : 'the notes'} for ${name}`, () => {
     assert.equal(notesOf(CHANGELOG, version), notes)
   })
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The part of CHANGELOG.md that is about one version. */
+/** Extracts the release notes of one version from CHANGELOG.md. */
 
 /**
- * The section `## VERSION` without its heading, as in `## 1.2.0 - 2027-01-31`; undefined if there is none or it is
- * empty. `Unreleased` is a version too.
+ * Returns the body of the changelog section for a version, such as `## 1.2.0 - 2027-01-31`, or undefined if it is
+ * missing or empty. `Unreleased` is accepted as a version.
  */
 export function notesOf(changelog: string, version: string): string | undefined {
   const sections = changelog.split(/^## /m).slice(1)

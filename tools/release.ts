@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `make release`: all that a maintainer publishes, in build/release/ (docs/dev/release.md says what each file is for).
- * REGISTRY is where the images will be pushed to, and stands in the manifests and in the chart. Without it they name
- * images that are on the nodes already. The same commit gives the same files, to the byte.
+ * Implements `make release`: writes all release artifacts to build/release/ (see docs/dev/release.md). REGISTRY is the
+ * registry that the images will be pushed to, and is used in the manifests and the chart. Without it, they reference
+ * images that are already loaded on the nodes. The output is byte-for-byte reproducible for a commit.
  */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -27,7 +27,7 @@ const write = (name: string, content: string | Buffer) => writeFileSync(join(REL
 
 type Build = Readonly<{ layers: Layer[]; contents: ImageContents }>
 
-/** Stores the layers of all images for a machine, and returns them by program. */
+/** Stores the layers of all images for one platform, and returns them keyed by image name. */
 function addPlatform(layout: Layout, platform: Platform): ReadonlyMap<string, Build> {
   const work = mkdtempSync(join(ROOT, 'build/files-'))
   try {
@@ -44,7 +44,10 @@ function addPlatform(layout: Layout, platform: Platform): ReadonlyMap<string, Bu
   }
 }
 
-/** Writes the images as a layout and as an archive, and a bill of materials for each; returns what the speakers contain. */
+/**
+ * Writes the images as an OCI layout and as an archive, with an SBOM for each. Returns the contents of the speaker
+ * images.
+ */
 function writeImages(repository: string): ImageContents[] {
   const layout = new Layout(join(RELEASE, 'images'))
   const platforms = PLATFORMS.map((platform) => addPlatform(layout, platform))
@@ -76,7 +79,7 @@ function writeChart(registry: string, images: readonly string[]): void {
   layout.publish({ [`${registry}/charts/${name}:${chartVersion}`]: addChart(layout, chart) })
 }
 
-/** Returns a warning if the changelog does not know the version yet. */
+/** Writes the release notes. Returns a warning if the changelog has no section for this version yet. */
 function writeNotes(): string[] {
   const changelog = read('CHANGELOG.md')
   const notes = notesOf(changelog, version)
@@ -84,7 +87,7 @@ function writeNotes(): string[] {
   return notes ? [] : [`CHANGELOG.md has no section '## ${version}': the release notes are those of Unreleased`]
 }
 
-/** As `sha256sum --check` reads them. */
+/** Writes SHA256SUMS in the format of `sha256sum --check`. */
 function writeChecksums(): void {
   const files = readdirSync(RELEASE, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
   const paths = files.map((entry) => relative(RELEASE, join(entry.parentPath, entry.name))).toSorted()

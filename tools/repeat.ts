@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `make soak TESTS='FILE...'` runs each test file 20 times, every second time beside two processes that keep two processors
- * busy. So a test that fails by chance shows this before it is committed. Prints what explains each failure.
+ * Implements `make soak TESTS='FILE...'`: runs each test file 20 times, every second time while two busy loops load two
+ * CPUs, to detect flaky tests before they are committed. Prints the details of each failure.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -14,7 +14,7 @@ function startBusy(): ChildProcess {
   return spawn('setpriv', ['--pdeathsig', 'KILL', process.execPath, '-e', 'while (true);'], { stdio: 'ignore' })
 }
 
-/** Resolves to what explains a failure, and to undefined where all tests passed. */
+/** Runs a test file once. Resolves to the failure details, or undefined if all tests passed. */
 async function failureOf(file: string): Promise<string | undefined> {
   const child = spawn(process.execPath, ['--test', '--test-reporter=spec', '--test-timeout=300000', file], {
     stdio: ['ignore', 'pipe', 'inherit'],

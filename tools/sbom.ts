@@ -1,19 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What an image contains, as a bill of materials in the form of CycloneDX 1.6, by which scanners look for advisories. */
+/**
+ * Generates a CycloneDX 1.6 software bill of materials (SBOM) for each image, which scanners use to find advisories.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import manifest from '../package.json' with { type: 'json' }
 import type { Architecture } from './oci.ts'
 
-/** A package of Debian in an image, by the fields of its status file. */
+/** A Debian package in an image, with the fields of its dpkg status file. */
 export type SystemPackage = Readonly<{ Package: string; Source: string; Version: string }>
-/** What an image contains. */
+/** Software contained in an image, from which its SBOM is built. */
 export type ImageContents = Readonly<{
   architecture: Architecture
   system: readonly SystemPackage[]
-  /** As in `debian-12`. */
+  /** Distribution ID and version, such as `debian-12`. */
   distribution: string
-  /** Whether it has Node and the bundle. */
+  /** Whether the image contains Node and the bundle. */
   hasNode: boolean
 }>
 type Component = Readonly<{
@@ -25,7 +27,7 @@ type Component = Readonly<{
   components?: readonly Component[]
 }>
 
-/** Reads what tools/image-files has noted in the folder of the first layer. */
+/** Reads the package and OS metadata that tools/image-files wrote into the directory of an image's first layer. */
 export function readContents(architecture: Architecture, system: string): ImageContents {
   const status = join(system, 'var/lib/dpkg/status.d')
   const { ID, VERSION_ID } = fieldsOf(readFileSync(join(system, 'etc/os-release'), 'utf8'), '=')
@@ -44,7 +46,7 @@ function fieldsOf(text: string, separator: string): Readonly<Record<string, stri
   return Object.fromEntries(text.split('\n').map((line) => line.replaceAll('"', '').split(separator, 2)))
 }
 
-/** The document for one image, whose `name` has no tag. It names no time, so that it is the same when made again. */
+/** Builds the CycloneDX SBOM for one image. `name` has no tag. The document has no timestamp, so it is reproducible. */
 export function billOf({
   name,
   digest,
@@ -71,7 +73,10 @@ function library(kind: 'npm' | 'generic', [name, version]: readonly [string, str
   return { type: 'library', name, version, purl: `pkg:${kind}/${name}@${version}` }
 }
 
-/** This process runs the Node that is in the images. Advisories are about Node, or about OpenSSL and others in it. */
+/**
+ * Describes Node and its bundled libraries, such as OpenSSL, which have separate advisories. This process runs the same
+ * Node as the images.
+ */
 function nodeComponent(): Component {
   const { node: version, modules: _abi, napi: _api, ...linked } = process.versions
   const components = Object.entries(linked).flatMap(([name, its]) => (its ? [library('generic', [name, its])] : []))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** tools/setup with a PATH of stand-ins, as it meets machines that lack something. */
+/** Tests tools/setup with stub commands on PATH, to simulate machines on which tools are missing. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -15,7 +15,10 @@ after(() => rmSync(scratch, { recursive: true }))
 type Machine = Readonly<{ has: readonly string[]; uid: number; aptGet?: string; systemctl?: string }>
 type Result = Readonly<{ status: number | null; stdout: string; stderr: string; calls: string }>
 
-/** A machine with only these programs; `aptGet` is the body of a script, undefined where there is none. */
+/**
+ * Runs tools/setup on a fake machine that has only the given commands. `aptGet` is the body of a stub script, or
+ * undefined if apt-get is absent.
+ */
 function setup({ has, uid, aptGet, systemctl }: Machine, ...args: readonly string[]): Result {
   const bin = mkdtempSync(join(scratch, 'bin-'))
   const calls = join(bin, 'calls')
@@ -36,19 +39,23 @@ const without = (name: string) => NEEDED.filter((other) => other !== name)
 const INSTALL = 'noninteractive install -y --no-install-recommends nftables\n'
 
 const CASES: [string, Machine, Result][] = [
-  ['nothing is missing', { has: NEEDED, uid: 1000 }, { status: 0, stdout: '', stderr: '', calls: '' }],
   [
-    'an ordinary user is told what to type',
+    'tools/setup does nothing if all tools are installed',
+    { has: NEEDED, uid: 1000 },
+    { status: 0, stdout: '', stderr: '', calls: '' },
+  ],
+  [
+    'tools/setup prints the install command for a non-root user',
     { has: without('nft'), uid: 1000, aptGet: 'exit 0' },
     { status: 1, stdout: '', stderr: 'setup: please run: sudo apt-get install nftables\n', calls: '' },
   ],
   [
-    'root gets it installed, without an update that is not needed',
+    'tools/setup installs missing packages as root without an unnecessary apt-get update',
     { has: without('nft'), uid: 0, aptGet: 'exit 0' },
     { status: 0, stdout: 'setup: installing nftables\n', stderr: '', calls: INSTALL },
   ],
   [
-    'absent or old package lists are updated',
+    'tools/setup runs apt-get update and retries if the package lists are missing or stale',
     { has: without('nft'), uid: 0, aptGet: 'case "$*" in *update*) : >"$0.updated";; *) [ -e "$0.updated" ];; esac' },
     {
       status: 0,
@@ -58,7 +65,7 @@ const CASES: [string, Machine, Result][] = [
     },
   ],
   [
-    'what apt-get says is shown when it cannot',
+    'tools/setup shows the output of apt-get if the installation fails',
     { has: without('nft'), uid: 0, aptGet: 'echo E: no network; exit 100' },
     {
       status: 1,
@@ -68,7 +75,7 @@ const CASES: [string, Machine, Result][] = [
     },
   ],
   [
-    'a system without apt-get is told the names',
+    'tools/setup lists the Debian package names on a system without apt-get',
     { has: without('nft'), uid: 0 },
     {
       status: 1,
@@ -82,10 +89,10 @@ for (const [name, machine, expected] of CASES) {
   test(name, () => assert.deepEqual(setup(machine, 'demo'), expected))
 }
 
-test('what only the tests need is asked for by the tests alone', () => {
+test('tools/setup requires test-only packages only for the test target', () => {
   assert.equal(setup({ has: NEEDED, uid: 1000, aptGet: '' }, 'demo').status, 0)
   const { stderr } = setup({ has: NEEDED, uid: 1000, aptGet: '' }, 'test')
-  // Which of the cluster's files this machine has is not the question.
+  // Some packages are optional in the pattern, because their files may already exist on this machine.
   const cluster = 'util-linux openssl binutils containerd runc conntrack( containernetworking-plugins)?'
   const images = 'binutils iputils-ping netcat-openbsd tcpdump'
   const release = 'binutils git gcc-\\S+ libc6-dev-\\S+-cross qemu-user'
@@ -99,7 +106,7 @@ test('what only the tests need is asked for by the tests alone', () => {
   )
 })
 
-test('routers and servers are installed without the services that would start them, and other services as they are', () => {
+test('tools/setup prevents installed routers and servers from starting, without affecting other services', () => {
   const asks =
     'for name in frr nginx.service cron; do "${0%apt-get}policy" "$name" start; echo "$name $?" >>"${0%apt-get}calls"; done'
   const { status, calls } = setup({ has: without('bird'), uid: 0, aptGet: asks, systemctl: 'exit 1' }, 'test')
@@ -110,24 +117,24 @@ test('routers and servers are installed without the services that would start th
   )
 })
 
-test('where no router is installed, nobody is asked about services', () => {
+test('tools/setup leaves system services alone if it installs no router', () => {
   const aptGet = 'if [ -e "${0%apt-get}policy" ]; then exit 1; fi'
   const { status, calls } = setup({ has: without('nft'), uid: 0, aptGet, systemctl: 'exit 0' }, 'demo')
   assert.deepEqual({ status, calls }, { status: 0, calls: INSTALL })
 })
 
-test('what only the images to look around with need is asked for by them alone', () => {
+test("tools/setup requires only the debug image's packages for the image-debug target", () => {
   const { stderr } = setup({ has: NEEDED, uid: 1000, aptGet: '' }, 'image-debug')
   assert.equal(stderr, 'setup: please run: sudo apt-get install binutils iputils-ping netcat-openbsd tcpdump\n')
 })
 
-test('what only a cluster needs is asked for by the cluster alone', () => {
+test('tools/setup requires the cluster packages, but not test-only ones, for the cluster target', () => {
   const { stderr } = setup({ has: NEEDED, uid: 1000, aptGet: '' }, 'cluster')
   assert.match(stderr, /apt-get install util-linux openssl binutils containerd runc/)
   assert.doesNotMatch(stderr, /clang/)
 })
 
-test('every missing program is named at once', () => {
+test('tools/setup lists all missing packages in one message', () => {
   const { stderr } = setup({ has: ['npm'], uid: 1000, aptGet: '' }, 'demo')
   assert.match(stderr, /gcc iproute2 nftables mount util-linux bird2/)
 })

@@ -1,27 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What `make check`, `make test` and `make test-all` run, in this order. */
+/** Defines the stages that `make check`, `make test` and `make test-all` run, in order. */
 import { globSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Counting } from './counts.ts'
 
 /**
- * Three commands of a stage run at once, since tests often wait. A stage runs in its turn, unless it is `ahead`, which
- * starts before all others, or `beside`: those only compute. They run one after another on processor time that nobody else
- * wants, from the first stage on that mostly waits. The results of both are awaited in their turn.
+ * One stage of the test run. Up to three of its commands run concurrently, since tests often wait. Stages normally run
+ * in sequence. An `ahead` stage starts before all others. `beside` stages are CPU-bound and run one after another in
+ * the background at idle priority, starting with the first stage that mostly waits. The results of both kinds are still
+ * reported in sequence.
  */
 export type Stage = Readonly<{
   name: string
   counting: Counting
   commands: readonly (readonly string[])[]
   start?: 'ahead' | 'beside'
-  /** `quick`: part of `make check`. `long`: only in `make test-all`. */
+  /** `quick` stages are part of `make check`. `long` stages run only in `make test-all`. */
   length?: 'quick' | 'long'
 }>
 
 const ROOT = join(import.meta.dirname, '..')
-/** Node's limit for a test. */
+/** Timeout of a single test in node:test. */
 const TEST_LIMIT_MS = 300_000
-/** These run one file at a time: they measure milliseconds or processor time, or need much of it. */
+/** Tests that run one file at a time, because they measure latency or CPU time, or need much CPU. */
 const ALONE = {
   contract: 'bfd-reflex|bfd-router|bfd-watches|net|strangers',
   lab: 'attacks|clusters|demo|health|native',
@@ -29,7 +30,7 @@ const ALONE = {
 
 export const STAGES: readonly Stage[] = [
   quick(check('types', 'tsc')),
-  // What runs in browsers has their types, and not those of Node.
+  // The web UI is checked against browser types instead of Node's.
   quick(check('page', 'tsc', '--project', 'src/programs/page')),
   quick(check('lint', 'oxlint', '--type-aware', '--deny-warnings')),
   quick(check('format', 'biome', 'check', '--error-on-warnings')),
@@ -41,7 +42,7 @@ export const STAGES: readonly Stage[] = [
   tests('lab', 2, `test/lab/!(${ALONE.lab}|*.long).test.ts`, 'lab/**/*.test.ts'),
   { ...check('coredns', 'tools/build-coredns'), start: 'beside' },
   tests('interop', 2, 'test/interop/!(*.long).test.ts'),
-  // Takes minutes where the components are not in the cache yet, and no time where they are.
+  // Takes minutes if the Kubernetes binaries are not cached, and no time otherwise.
   { ...check('kubernetes', 'tools/build-kubernetes', 'node'), start: 'ahead' },
   { ...check('helm', 'tools/build-helm'), start: 'ahead' },
   { ...check('external-dns', 'tools/build-external-dns'), start: 'beside' },
@@ -59,7 +60,7 @@ export const STAGES: readonly Stage[] = [
   long({
     name: 'bench',
     counting: 'figures',
-    // A busy machine is not a slow program: only twice the bound is a failure here, and takes less long to find.
+    // To tolerate a busy machine, only twice the threshold is a failure here, which also allows shorter measurements.
     commands: [[process.execPath, 'test/bench/run.ts', '--tolerance', '2', '--brief']],
   }),
 ]
@@ -68,7 +69,7 @@ function check(name: string, ...command: readonly string[]): Stage {
   return { name, counting: 'one', commands: [command] }
 }
 
-/** Each file runs in a process of its own, and so many of them at once. */
+/** Defines a stage that runs each test file in a separate process, `concurrency` at a time. */
 function tests(name: string, concurrency: number, ...globs: readonly string[]): Stage {
   return { name, counting: 'tests', commands: [runTests([`--test-concurrency=${concurrency}`, ...globs])] }
 }
@@ -85,7 +86,7 @@ function long(stage: Stage): Stage {
   return { ...stage, length: 'long' }
 }
 
-/** The unit tests, by the room of src/ that they belong to; the rooms with most files first. */
+/** Returns the unit test files grouped by source directory, largest group first. */
 function rooms(): readonly (readonly string[])[] {
   const globs = ['src/**/*.test.ts', 'tools/**/*.test.ts', 'test/{sim,bench,bench-cluster}/**/*.test.ts']
   const files = globSync(globs, { cwd: ROOT }).toSorted()
@@ -96,7 +97,7 @@ function roomOf(file: string): string {
   return /^(?:src\/programs\/[^/]+|src\/[^/]+)(?=\/)/.exec(file)?.[0] ?? dirname(file)
 }
 
-/** A process for each file would start for longer than most unit tests run. */
+/** Returns a command that runs the files in one process, because process startup takes longer than most unit tests. */
 function inOneProcess(files: readonly string[]): readonly string[] {
   return runTests(['--test-isolation=none', ...files])
 }

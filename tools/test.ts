@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `node tools/test.ts` runs what `make test` promises, `node tools/test.ts all` what `make test-all` does, and
- * `node tools/test.ts STAGE...` single stages (tools/stages.ts). A failed quick stage ends the run; later ones do not, so
- * that one run shows all that is wrong. Prints a table, and at the end what explains
- * each failure. The whole output of a stage is kept in build/test/<stage>.log.
+ * Test runner. `node tools/test.ts` runs the stages of `make test`, `node tools/test.ts all` those of `make test-all`,
+ * and `node tools/test.ts STAGE...` individual stages (tools/stages.ts). A failed quick stage aborts the run. Later
+ * stages do not, so that one run shows all failures. Prints a summary table followed by the details of each failure.
+ * The full output of each stage is saved in build/test/<stage>.log.
  */
 import { spawn, spawnSync } from 'node:child_process'
 import { mkdir, rm, writeFile } from 'node:fs/promises'
@@ -14,25 +14,31 @@ import { STAGES, type Stage } from './stages.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const LOGS = join(ROOT, 'build/test')
-/** Time limit of a command in the turn of its stage. Node's own limit ends a test, but not a file that something keeps alive. */
+/**
+ * Timeout of a command, counted from when its stage is reached. Node's test timeout ends a test, but not a file with
+ * open handles.
+ */
 const LIMIT_MS = 1_500_000
 const LAST_WORDS_MS = 3000
 const BINARIES = join(ROOT, 'node_modules/.bin')
-/** V8's compile cache. Tests start thousands of processes, and each would compile for half of its start. */
+/**
+ * V8's compile cache. Tests start thousands of processes, and each would otherwise spend half of its startup time
+ * compiling.
+ */
 const COMPILED = join(ROOT, 'build/test/compiled')
 const AT_ONCE = 3
 
 type Ended = Readonly<{ output: string; outcome: Outcome }>
 type Report = Readonly<{ stage: string; outcome: Outcome; seconds: number; reasons: readonly string[] }>
 
-/** Each ends one process group. */
+/** Functions that each kill one running process group. */
 const running = new Set<() => void>()
-/** Resolved when the turn of a stage has come, which may have started long before. */
+/** Promises that resolve when the run reaches each stage, which may have been started much earlier. */
 const turns = new Map(STAGES.map(({ name }) => [name, Promise.withResolvers<void>()]))
-/** No further command may start. */
+/** Whether the run is ending, so that no further command may start. */
 let isOver = false
 
-/** Runs all commands of a stage, three at once. Their outputs stand in the order of the commands. */
+/** Runs all commands of a stage, three at a time, and concatenates their output in command order. */
 async function run(stage: Stage): Promise<Ended> {
   const ended = new Map<number, Ended>()
   const waiting = stage.commands.entries()
@@ -45,13 +51,13 @@ async function run(stage: Stage): Promise<Ended> {
 }
 
 /**
- * Runs a command to its end and gives all that it printed. One that cannot start, or that is not done in time, says so
- * in `output`. It is the head of a process group, which ends as a whole: on its limit, and when we are interrupted.
+ * Runs a command to completion and returns its output and result. Spawn failures and timeouts are reported in `output`.
+ * The command leads a process group, which is killed on timeout or when the runner is interrupted.
  */
 async function runOne({ name, counting, start }: Stage, command: readonly string[]): Promise<Ended> {
   const [program = '', ...args] = start === 'beside' ? inIdleTime(command) : command
   const PATH = [dirname(process.execPath), BINARIES, process.env['PATH'] ?? ''].join(delimiter)
-  // Figures are to be those of `make bench`.
+  // Benchmarks run without the compile cache, so that their results match `make bench`.
   const cache = counting === 'figures' ? {} : { NODE_COMPILE_CACHE: COMPILED }
   const env = { ...process.env, ...cache, PATH, NO_COLOR: '1', FORCE_COLOR: '0' }
   const child = spawn(program, args, { cwd: ROOT, env, stdio: ['ignore', 'pipe', 'pipe'], detached: true })
@@ -65,7 +71,7 @@ async function runOne({ name, counting, start }: Stage, command: readonly string
   const stop = () => {
     if (!running.has(endGroup)) return
     output += `\nstopped: not done after ${LIMIT_MS / 60_000} minutes\n`
-    child.kill('SIGTERM') // Node's test runner then prints why tests have failed so far
+    child.kill('SIGTERM') // On SIGTERM, Node's test runner prints the failures so far.
     setTimeout(() => running.has(endGroup) && endGroup(), LAST_WORDS_MS).unref()
   }
   if (child.pid !== undefined) supervise(`the turn of ${name}`, awaitTurn(name, child.pid, stop))
@@ -80,21 +86,23 @@ async function runOne({ name, counting, start }: Stage, command: readonly string
 }
 
 /**
- * Gives a command the lowest priority (SCHED_IDLE) until the turn of its stage, so that it does not disturb tests that
- * measure milliseconds. While Kubernetes is built, it may stand still for minutes, so its tests have no limit of their own.
+ * Wraps a command to run at the lowest priority (SCHED_IDLE) until its stage is reached, so that it does not disturb
+ * latency-sensitive tests. It may starve for minutes while Kubernetes is built, so the per-test timeout is removed.
  */
 function inIdleTime(command: readonly string[]): readonly string[] {
   return ['chrt', '--idle', '0', ...command.filter((word) => !word.startsWith('--test-timeout'))]
 }
 
-/** When the turn of a stage has come, gives a process group of it the usual priority, and the time that it may take. */
+/**
+ * Waits until the run reaches a stage, then restores the normal priority of its process group and starts its timeout.
+ */
 async function awaitTurn(name: string, group: number, stop: () => void): Promise<void> {
   await turns.get(name)?.promise
   hurry(group)
   setTimeout(stop, LIMIT_MS).unref()
 }
 
-/** Gives all processes of a group the usual priority. */
+/** Restores the normal scheduling policy for all processes of a group. */
 function hurry(group: number): void {
   const listed = spawnSync('ps', ['-e', '-o', 'pid=,pgid='], { encoding: 'utf8' }).stdout
   const pids = [...listed.matchAll(/^ *(\d+) +(\d+)$/gm)].flatMap(([, pid = '', of]) =>
@@ -108,7 +116,10 @@ function endAll(): void {
   for (const endGroup of running) endGroup()
 }
 
-/** Its figure of seconds is what it kept us waiting. */
+/**
+ * Waits for a stage, saves its log and prints its failures. The reported duration is only the time spent waiting for
+ * it.
+ */
 async function reportOn({ name, counting }: Stage, ending: () => Promise<Ended>): Promise<Report> {
   const started = performance.now()
   process.stdout.write(`── ${name}\n`)
@@ -133,7 +144,7 @@ function table(stages: readonly Stage[], reports: readonly Report[]): string {
   return `\n${'stage'.padEnd(12)} passed failed seconds\n${lines.join('\n')}\n`
 }
 
-/** Starts the stages that run beside others, each when the one before has ended, unless they have started. */
+/** Starts the background stages one after another, unless they have already been started. */
 function startBeside(stages: readonly Stage[], early: Map<Stage, Promise<Ended>>): void {
   let last: Promise<unknown> = Promise.resolve()
   for (const stage of stages.filter(({ start }) => start === 'beside')) {
@@ -144,7 +155,7 @@ function startBeside(stages: readonly Stage[], early: Map<Stage, Promise<Ended>>
   }
 }
 
-/** Undefined where a name is unknown. */
+/** Returns the stages selected by the command-line arguments, or undefined if a name is unknown. */
 function chosen(names: readonly string[]): readonly Stage[] | undefined {
   if (names.length === 0) return STAGES.filter(({ length }) => length !== 'long')
   if (names.length === 1 && names[0] === 'all') return STAGES
@@ -162,7 +173,7 @@ async function main(names: readonly string[]): Promise<void> {
     return
   }
   await mkdir(LOGS, { recursive: true })
-  await rm(COMPILED, { recursive: true, force: true }) // it grows with every bundle that a test makes
+  await rm(COMPILED, { recursive: true, force: true }) // The cache grows with every bundle that a test builds.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.on(signal, () => {
       endAll()

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Requests to the API server as the tests make them; on purpose none of the code that is being tested. */
+/** Minimal Kubernetes API client for tests. It deliberately shares no code with the client under test. */
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { Agent, request } from 'node:https'
@@ -12,7 +12,7 @@ export type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
 export type Content = Readonly<{ body: unknown; type?: string }>
 export type Answer = Readonly<{ status: number; body: unknown }>
 
-/** An object as the API server sends it: what a test asserts is read by the test itself. */
+/** A Kubernetes object with typed metadata and otherwise unstructured content. */
 export type Manifest = Readonly<{
   apiVersion: string
   kind: string
@@ -45,14 +45,20 @@ export class ApiClient {
     this.#agent = new Agent({ ca, keepAlive: true, maxSockets: CONNECTIONS })
   }
 
-  /** Status and parsed body, whatever the status. Throws what node:https throws when there is no answer. */
+  /**
+   * Sends a request and returns the status and parsed body for any status code. Network errors from node:https are
+   * thrown.
+   */
   async send(method: Method, path: string, content?: Content): Promise<Answer> {
     const { status, text, isJson } = await this.#exchange(method, path, content)
     const body: unknown = isJson ? JSON.parse(text) : text
     return { status, body }
   }
 
-  /** The object in an answer with status 2xx; throws Refused with the server's sentence for any other. */
+  /**
+   * Sends a request and returns the response object. Throws an `ApiStatusError` with the server's message unless the
+   * status is 2xx.
+   */
   async request(method: Method, path: string, content?: Content): Promise<Manifest> {
     const object: Manifest = JSON.parse(await this.#accepted(method, path, content))
     return object
@@ -62,13 +68,15 @@ export class ApiClient {
     return await this.request('GET', path)
   }
 
-  /** A collection; its items carry no kind. */
+  /** Lists a collection. The returned items have no `kind`. */
   async list(path: string): Promise<List> {
     const list: List = JSON.parse(await this.#accepted('GET', path))
     return list
   }
 
-  /** Server-side apply: creates or changes it; `query` may ask for `dryRun=All` or `fieldValidation=Strict`. */
+  /**
+   * Creates or updates an object with server-side apply. `query` may contain `dryRun=All` or `fieldValidation=Strict`.
+   */
   async apply(object: Manifest, query = ''): Promise<Manifest> {
     const path = `${await this.pathOf(object)}?fieldManager=lab&force=true${query === '' ? '' : `&${query}`}`
     return await this.request('PATCH', path, { body: object, type: 'application/apply-patch+yaml' })
@@ -79,7 +87,7 @@ export class ApiClient {
     return await this.request('POST', query === '' ? collection : `${collection}?${query}`, { body: object })
   }
 
-  /** Merges into the status subresource. */
+  /** Applies a JSON merge patch to the status subresource. */
   async patchStatus(object: Manifest, status: unknown): Promise<Manifest> {
     const content = { body: { status }, type: 'application/merge-patch+json' }
     return await this.request('PATCH', `${await this.pathOf(object)}/status`, content)
@@ -89,7 +97,7 @@ export class ApiClient {
     await this.request('DELETE', await this.pathOf(object))
   }
 
-  /** Events after `resourceVersion`, until the signal aborts or the server ends them. */
+  /** Yields watch events after `resourceVersion` until the signal aborts or the server closes the watch. */
   async *watch(path: string, resourceVersion: string, signal: AbortSignal): AsyncGenerator<WatchEvent> {
     const query = `watch=true&allowWatchBookmarks=true&resourceVersion=${resourceVersion}`
     const response = await this.#open('GET', `${path}${path.includes('?') ? '&' : '?'}${query}`)
@@ -98,7 +106,8 @@ export class ApiClient {
     try {
       if (response.statusCode !== 200) throw new Fault({ code: 'refused', status: response.statusCode ?? 0 }, path)
       const lines = createInterface({ input: response })
-      for (const event of ['error', 'close']) response.on(event, () => lines.close()) // cut: as much an end as any other
+      // A broken connection also ends the watch normally.
+      for (const event of ['error', 'close']) response.on(event, () => lines.close())
       for await (const line of lines) yield JSON.parse(line)
     } finally {
       signal.removeEventListener('abort', end)
@@ -106,12 +115,12 @@ export class ApiClient {
     }
   }
 
-  /** Where an object stands, as discovery says. */
+  /** Returns the REST path of an object, using API discovery. */
   async pathOf({ apiVersion, kind, metadata }: Manifest): Promise<string> {
     const root = apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`
     let resource = (await this.#discover(root)).get(kind)
     if (!resource) {
-      this.#plurals.delete(root) // a CRD may have come meanwhile
+      this.#plurals.delete(root) // A CRD may have been installed since discovery was cached.
       resource = (await this.#discover(root)).get(kind)
     }
     if (!resource) throw new Fault({ code: 'refused', status: 404 }, `the API server has no ${kind} of ${apiVersion}`)

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A real kube-apiserver over a real etcd, for one process's tests. Both live on a loopback address that is ours alone,
- * keep their files in the run's directory, and end with us. RBAC is on; the ServiceAccount admission is off, because
- * nobody here makes tokens for Pods: the service accounts' tokens stand in a token file.
+ * Runs a real kube-apiserver and etcd for the tests of one process, similar to envtest. Both listen on a loopback
+ * address unique to this process, store their files in the run directory and exit with the process. RBAC is enabled.
+ * ServiceAccount admission is disabled because nothing issues Pod tokens; service account tokens come from a static
+ * token file.
  */
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -19,29 +20,37 @@ import { scratchDirectory } from './scratch.ts'
 type Flags = Readonly<Record<string, string>>
 
 export type ApiServerOptions = Readonly<{
-  /** For the files; the default is a new one that is removed after this process. */
+  /** Working directory. Defaults to a new one that is removed after this process exits. */
   directory?: string
-  /** Who is known besides the administrator; the default is controller and speaker of metallb-system. */
+  /**
+   * Users in addition to the administrator. Defaults to the controller and speaker service accounts of metallb-system.
+   */
   users?: readonly User[]
-  /** Where it listens; the default is a loopback address of this process. */
+  /** Listen address. Defaults to a loopback address unique to this process. */
   address?: string
-  /** Flags of kube-apiserver, without dashes, to add or to set otherwise. */
+  /** Additional or overriding kube-apiserver flags, without leading dashes. */
   flags?: Flags
-  /** Whether each request is noted; the default is true. */
+  /** Whether to write an audit log. Defaults to true. */
   audit?: boolean
-  /** Commands that are to run both: `ip netns exec …`. */
+  /** Command prefix for etcd and kube-apiserver, such as `ip netns exec …`. */
   within?: readonly string[]
 }>
 
-/** Long enough for a machine that does other things, too; it takes 3 s on one that does not. */
+/** Allows for a busy machine. Startup takes 3 s on an idle one. */
 const READY_MS = 60_000
 const POLL_MS = 25
-/** Go collects garbage once it is four times as much as what is in use: a start takes a quarter less processor time. */
+/**
+ * Delays Go's garbage collection until new allocations are four times the live heap, which cuts startup CPU time by a
+ * quarter.
+ */
 const LESS_COLLECTING = 'GOGC=400'
 const PORT = 6443
 let servers = 0
 
-/** Starts both and resolves when the API server is ready; throws NotObserved with its last words when it is not. */
+/**
+ * Starts etcd and kube-apiserver and resolves once the API server is ready. Throws with their log tails if startup
+ * fails.
+ */
 export async function startApiServer(options: ApiServerOptions = {}): Promise<ApiServer> {
   const directory = options.directory ?? scratchDirectory('api-server')
   const { address = ownAddress(), within = [] } = options
@@ -50,7 +59,7 @@ export async function startApiServer(options: ApiServerOptions = {}): Promise<Ap
   const certificates = await makeCertificates(directory, [...new Set([address, '127.0.0.1', '10.96.0.1'])])
   const files = { tokens: join(directory, 'tokens.csv'), audit: join(directory, 'audit.log') }
   writeFileSync(files.tokens, tokenFile(users), { mode: 0o600 })
-  const offset = servers++ // a second server of this process has the same address
+  const offset = servers++ // Servers of the same process share an address, so they need different ports.
   const url = `https://${address}:${PORT + offset}`
   const etcdUrl = `http://${address.startsWith('127.') ? address : '127.0.0.1'}:${2379 + 2 * offset}`
   const flags = {
@@ -109,17 +118,17 @@ type Plan = Readonly<{
 export class ApiServer {
   readonly url: string
   readonly directory: string
-  /** Its certificate, which clients have to trust. */
+  /** Path of the self-signed serving certificate, which clients use as their CA. */
   readonly caFile: string
   readonly adminToken: string
-  /** The administrator's. */
+  /** Path of the administrator's kubeconfig. */
   readonly kubeconfig: string
-  /** The program, of the same version. */
+  /** Path of a kubectl binary of the same version as the API server. */
   readonly kubectl: string
   readonly etcdUrl: string
-  /** Signs and checks the tokens of service accounts that the API server makes. */
+  /** Path of the key that signs and verifies the service account tokens issued by the API server. */
   readonly serviceAccountKeyFile: string
-  /** The administrator's. */
+  /** API client authenticated as the administrator. */
   readonly client: ApiClient
   readonly #plan: Plan
   #etcd: Child | undefined
@@ -138,28 +147,28 @@ export class ApiServer {
     this.client = this.clientFor(ADMIN)
   }
 
-  /** Of kube-apiserver. */
+  /** Process ID of kube-apiserver. */
   get pid(): number {
     return this.#server?.pid ?? 0
   }
 
-  /** A kubeconfig file for a service account that is in `users`; throws if it is not. */
+  /** Writes a kubeconfig for a service account and returns its path. Throws if the account is not in `users`. */
   kubeconfigFor(name: string, namespace?: string): string {
     return this.#kubeconfigOf(serviceAccount(name, namespace).name)
   }
 
-  /** The bearer token of a service account that is in `users`; throws if it is not. */
+  /** Returns the bearer token of a service account. Throws if the account is not in `users`. */
   tokenFor(name: string, namespace?: string): string {
     return this.#user(serviceAccount(name, namespace).name).token
   }
 
-  /** A client with the rights of a user, by the user's full name. */
+  /** Returns an API client authenticated as the user with the given full name. */
   clientFor(userName: string): ApiClient {
     const { token } = this.#user(userName)
     return new ApiClient({ url: this.url, ca: readFileSync(this.caFile), token })
   }
 
-  /** Starts what does not run and resolves when the API server is ready. */
+  /** Starts etcd and kube-apiserver if they are not running, and waits until the API server is ready. */
   async start(): Promise<void> {
     const { directory, etcd, command } = this.#plan
     if (!this.#etcd || this.#etcd.hasEnded) this.#etcd = new Child('etcd', etcd, join(directory, 'etcd.log'))
@@ -174,18 +183,18 @@ export class ApiServer {
     }
   }
 
-  /** Kills kube-apiserver, as a crash would; etcd stays. */
+  /** Kills kube-apiserver to simulate a crash. etcd keeps running. */
   async kill(): Promise<void> {
     await this.#server?.end('SIGKILL')
   }
 
-  /** Kills it and starts it again at the same address over the same etcd; resolves when it is ready. */
+  /** Kills and restarts kube-apiserver with the same address and etcd, and waits until it is ready. */
   async restart(): Promise<void> {
     await this.kill()
     await this.start()
   }
 
-  /** SIGSTOP and SIGCONT: connections stay open, and nobody answers. */
+  /** Suspends kube-apiserver with SIGSTOP until `resume` is called. Connections stay open but get no responses. */
   pause(): void {
     this.#server?.signal('SIGSTOP')
   }
@@ -195,21 +204,24 @@ export class ApiServer {
   }
 
   /**
-   * Drops the history from etcd. The API server still knows what its own cache has seen: only after a `restart()` a
-   * watch from an older resourceVersion ends with 410.
+   * Compacts etcd's history. The API server's watch cache is unaffected, so a watch from an older resourceVersion fails
+   * with 410 only after `restart()`.
    */
   async compactEtcd(): Promise<void> {
     await compact(this.etcdUrl)
   }
 
-  /** Keeps what etcd holds now for `restore`; both end for it, and have started again when it resolves. */
+  /**
+   * Saves a copy of etcd's data for `restore`. etcd and kube-apiserver are stopped for the copy and restarted
+   * afterwards.
+   */
   async backUp(): Promise<void> {
     await this.#end()
     cpSync(dataOf(this.directory), backupOf(this.directory), { recursive: true })
     await this.start()
   }
 
-  /** Puts etcd back to what `backUp` kept, versions and all, and starts both again. */
+  /** Restores the etcd data saved by `backUp`, including resource versions, and restarts etcd and kube-apiserver. */
   async restore(): Promise<void> {
     await this.#end()
     rmSync(dataOf(this.directory), { recursive: true })
@@ -217,12 +229,15 @@ export class ApiServer {
     await this.start()
   }
 
-  /** What was asked so far, in order; one of a request that is still open (a watch) says `ResponseStarted`. */
+  /**
+   * Returns the audit events so far, in order. A request that is still open, such as a watch, has the stage
+   * `ResponseStarted`.
+   */
   auditEvents(): AuditEvent[] {
     return parseAudit(this.#plan.auditFile)
   }
 
-  /** Ends both at once. Their files stay until this process has ended. */
+  /** Kills etcd and kube-apiserver. Their files remain until this process exits. */
   async stop(): Promise<void> {
     this.client.close()
     await this.#end()
@@ -237,7 +252,7 @@ export class ApiServer {
       if ((await this.client.send('GET', '/readyz')).status !== 200) return false
       return (await this.client.send('GET', '/api/v1/namespaces/default')).status === 200
     } catch {
-      return false // nobody listens yet
+      return false // The server is not listening yet.
     }
   }
 
@@ -275,7 +290,7 @@ function etcdFlags(directory: string, url: string): Flags {
 function auditFlags(directory: string, log: string): Flags {
   const policy = join(directory, 'audit-policy.yaml')
   writeAuditPolicy(policy)
-  const megabytes = '4000' // it is not to be cut into several files
+  const megabytes = '4000' // Large enough to prevent log rotation.
   return { 'audit-policy-file': policy, 'audit-log-path': log, 'audit-log-maxsize': megabytes }
 }
 
@@ -283,7 +298,7 @@ function written(flags: Flags): string[] {
   return Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
 }
 
-/** An address of 127.0.0.0/8 that follows from our process id, so that no two runs share a port. */
+/** Returns an address in 127.0.0.0/8 derived from the PID, so that concurrent runs never compete for a port. */
 function ownAddress(): string {
   const { pid } = process
   return `127.${64 + ((pid >> 16) & 63)}.${(pid >> 8) & 255}.${pid & 255}`

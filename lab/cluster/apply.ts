@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Manifests → the API server, as fast as it takes them. */
+/** Reads manifests and applies them to the test API server concurrently. */
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
@@ -7,15 +7,18 @@ import type { ApiClient, Manifest } from './api-client.ts'
 import { fieldAt } from './field.ts'
 import { listed, observed } from './observe.ts'
 
-/** The folder with our ten CRDs. */
+/** Directory that contains this project's ten CRDs. */
 export const CRDS = join(import.meta.dirname, '../../deploy/helm/metallb/files/crds')
 const INSTALLATION = join(import.meta.dirname, '../../deploy/manifests/metallb-native.yaml')
 const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
 const AT_ONCE = 8
-/** What others stand in goes first. */
+/** Kinds that other objects depend on, and that are therefore applied first. */
 const FIRST = new Set(['Namespace', 'CustomResourceDefinition'])
 
-/** The objects of YAML or JSON text, of a file, or of all files right in a directory; Lists are opened. */
+/**
+ * Parses the objects in YAML or JSON text, in a file, or in all files of a directory (not recursively). Lists are
+ * flattened.
+ */
 export function readManifests(textOrPath: string): Manifest[] {
   const text = textOrPath.includes('\n') || textOrPath.trimStart().startsWith('{') ? textOrPath : readAll(textOrPath)
   return parseAllDocuments(text, { schema: 'core' }).flatMap((document) => {
@@ -30,7 +33,9 @@ function readAll(path: string): string {
   return names.map((name) => `---\n${readFileSync(join(path, name), 'utf8')}\n`).join('')
 }
 
-/** What `kubectl apply -k deploy/manifests` applies, or only the rights or the webhooks of it. */
+/**
+ * Returns the objects that `kubectl apply -k deploy/manifests` installs, optionally only the RBAC or webhook objects.
+ */
 export function installation(part?: 'rights' | 'webhooks'): Manifest[] {
   const isPartOf = {
     rights: ({ kind }: Manifest) => /^(?:ServiceAccount|(?:Cluster)?Role(?:Binding)?)$/.test(kind),
@@ -39,7 +44,10 @@ export function installation(part?: 'rights' | 'webhooks'): Manifest[] {
   return readManifests(INSTALLATION).filter(part ? isPartOf[part] : () => true)
 }
 
-/** Applies objects, or those of `readManifests`: namespaces and CRDs first, then eight at a time. Throws Refused. */
+/**
+ * Applies objects, or a source accepted by `readManifests`: Namespaces and CRDs first, then the rest eight at a time.
+ * Throws an `ApiStatusError` if one is rejected.
+ */
 export async function apply(client: ApiClient, manifests: string | readonly Manifest[]): Promise<void> {
   const objects = typeof manifests === 'string' ? readManifests(manifests) : manifests
   for (const object of objects.filter(({ kind }) => FIRST.has(kind))) await client.apply(object)
@@ -49,18 +57,18 @@ export async function apply(client: ApiClient, manifests: string | readonly Mani
   await inParallel(rest, AT_ONCE, async (object) => void (await client.apply(object)))
 }
 
-/** Installs our ten CRDs; resolves when they are served. */
+/** Installs this project's ten CRDs and waits until they are served. */
 export async function applyCrds(client: ApiClient): Promise<void> {
   await apply(client, CRDS)
 }
 
-/** Deletes those that are there, one after the other, and with them all their objects; resolves when nothing is left. */
+/** Deletes this project's installed CRDs one by one, including their objects, and waits until they are gone. */
 export async function removeCrds(client: ApiClient): Promise<void> {
   const crds = readManifests(CRDS)
   for (const crd of crds) {
     const path = `${DEFINITIONS}/${crd.metadata.name}`
     if ((await client.send('GET', path)).status === 404) continue
-    await served(client, crd) // after a restart of the API server, nobody may have read its objects yet
+    await served(client, crd) // After an API server restart, the CRD's storage may not be initialized yet.
     await client.send('DELETE', path)
   }
   for (const { name } of crds.map(({ metadata }) => metadata)) {
@@ -68,7 +76,7 @@ export async function removeCrds(client: ApiClient): Promise<void> {
   }
 }
 
-/** Calls `work` for each item, never for more than `width` of them at a time. */
+/** Calls `work` for each item, with at most `concurrency` calls in progress. */
 export async function inParallel<T>(
   items: Iterable<T>,
   width: number,
@@ -82,8 +90,8 @@ export async function inParallel<T>(
 }
 
 /**
- * Resolves when the objects of a definition can be read. Until then, Kubernetes 1.34 does not delete the definition: it
- * looks for objects once, and then only after ever longer pauses.
+ * Waits until a CRD's objects can be listed. Before that, Kubernetes 1.34 cannot delete the CRD: it lists the objects
+ * once and then retries only with exponential backoff.
  */
 async function served(client: ApiClient, { spec, metadata: { name } }: Manifest): Promise<void> {
   const place = { path: DEFINITIONS, name }

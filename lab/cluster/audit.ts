@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The API server's audit log: who asked for what, and whether they were let. */
+/** Configures and reads the API server's audit log, which records each request, its user and its result. */
 import { writeFileSync } from 'node:fs'
 import { readText } from '../read-text.ts'
 
 export type AuditEvent = Readonly<{
   stage: string
-  /** As RBAC has it: get, list, watch, create, update, patch, delete, deletecollection. */
+  /** RBAC verb: get, list, watch, create, update, patch, delete or deletecollection. */
   verb: string
   requestURI: string
   user: Readonly<{ username: string }>
@@ -24,7 +24,10 @@ export type AuditEvent = Readonly<{
   stageTimestamp: string
 }>
 
-/** Everything, without bodies, and without the arrival of a request, whose end says the same and more. */
+/**
+ * Audit policy that logs the metadata of all requests. The RequestReceived stage is omitted because later stages
+ * include its data.
+ */
 const POLICY = `apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
@@ -32,12 +35,12 @@ rules:
 - level: Metadata
 `
 
-/** Writes the policy for `--audit-policy-file`. */
+/** Writes the policy file for `--audit-policy-file`. */
 export function writeAuditPolicy(file: string): void {
   writeFileSync(file, POLICY)
 }
 
-/** The events of a log. A last line that is still being written is left out. */
+/** Reads the events from an audit log file, ignoring an incomplete last line. */
 export function parseAudit(file: string): AuditEvent[] {
   const lines = (readText(file) ?? '').split('\n').slice(0, -1)
   return lines.map((line): AuditEvent => JSON.parse(line))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A process of the run that writes into a log file and dies with us: the kernel sends it SIGKILL when we are gone. */
+/** Runs a child process that logs to a file and receives SIGKILL from the kernel when this process exits. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, openSync } from 'node:fs'
@@ -8,7 +8,7 @@ import { readText } from '../read-text.ts'
 
 const LAST_LINES = 15
 
-/** Puts a command below the parent death signal. */
+/** Wraps a command so that it receives SIGKILL when its parent process dies. */
 export function bound(command: readonly string[]): string[] {
   return ['setpriv', '--pdeathsig', 'KILL', ...command]
 }
@@ -39,7 +39,7 @@ export class Child {
     this.#process.kill(signal)
   }
 
-  /** Sends the signal and waits for the end, however long that takes. */
+  /** Sends the signal and waits, without a timeout, for the process to exit. */
   async end(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
     if (this.hasEnded) return
     const exited = once(this.#process, 'exit')
@@ -47,7 +47,7 @@ export class Child {
     await exited
   }
 
-  /** For an error: what it said last. */
+  /** Returns the last lines of the log, for error messages. */
   lastWords(): string {
     const lines = (readText(this.logFile) ?? '').trimEnd().split('\n').slice(-LAST_LINES)
     return `${this.name}, last in ${this.logFile}:\n  ${lines.join('\n  ')}`

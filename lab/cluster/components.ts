@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Where kube-apiserver, etcd, kubectl and the rest of a cluster lie; built if they are missing. */
+/** Locates kube-apiserver, etcd, kubectl and the other Kubernetes binaries, and builds them if they are missing. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -9,10 +9,16 @@ export type ComponentsFault = Fault<{ code: 'notBuilt' }>
 
 const BUILD = join(import.meta.dirname, '../../tools/build-kubernetes')
 
-/** `api`: kube-apiserver, etcd and kubectl; `node`: also kubelet, kube-proxy, controller-manager and scheduler. */
+/**
+ * Set of Kubernetes binaries: `api` is kube-apiserver, etcd and kubectl; `node` adds kubelet, kube-proxy,
+ * controller-manager and scheduler.
+ */
 export type Level = 'api' | 'node'
 
-/** The directory of the components. The first time on a machine this takes minutes, and says so on stderr. */
+/**
+ * Returns the directory of the Kubernetes binaries. The first call on a machine builds them, which takes minutes and is
+ * reported on stderr.
+ */
 export async function componentDirectory(level: Level = 'api'): Promise<string> {
   const child = spawn(BUILD, [level], { stdio: ['ignore', 'pipe', 'inherit'] })
   let output = ''

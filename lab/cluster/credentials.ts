@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who may talk to the API server of a run, and the files that prove it. */
+/** Generates the users, tokens, certificates and kubeconfigs for the test API server. */
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,30 +10,33 @@ export type User = Readonly<{ name: string; groups: readonly string[]; token: st
 export const ADMIN = 'admin'
 export const NAMESPACE = 'metallb-system'
 
-/** The user that a service account is to the API server, with a token of its own. */
+/** Returns the API server user that represents a service account, with a new token. */
 export function serviceAccount(name: string, namespace: string = NAMESPACE): User {
   const groups = ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated']
   return { name: `system:serviceaccount:${namespace}:${name}`, groups, token: newToken() }
 }
 
-/** May do everything. */
+/** Returns a user in the system:masters group, with a new token. */
 export function admin(): User {
   return { name: ADMIN, groups: ['system:masters', 'system:authenticated'], token: newToken() }
 }
 
-/** Nobody can guess it. */
+/** Returns a cryptographically random bearer token. */
 export function newToken(): string {
   return randomBytes(24).toString('hex')
 }
 
-/** The lines of `--token-auth-file`. */
+/** Renders the CSV file for `--token-auth-file`. */
 export function tokenFile(users: readonly User[]): string {
   return users.map(({ name, groups, token }) => `${token},${name},${name},"${groups.join(',')}"\n`).join('')
 }
 
 export type Certificates = Readonly<{ certFile: string; keyFile: string; serviceAccountKeyFile: string }>
 
-/** Makes the API server's certificate, which is also the one that clients have to trust, and the key that signs tokens. */
+/**
+ * Generates the API server's self-signed certificate, which clients also use as their CA, and the service account
+ * signing key.
+ */
 export async function makeCertificates(directory: string, addresses: readonly string[]): Promise<Certificates> {
   const [certFile, keyFile] = [join(directory, 'server.crt'), join(directory, 'server.key')]
   const serviceAccountKeyFile = join(directory, 'service-account.key')
@@ -48,7 +51,10 @@ export async function makeCertificates(directory: string, addresses: readonly st
   return { certFile, keyFile, serviceAccountKeyFile }
 }
 
-/** Writes a kubeconfig, whose commands concern the namespace `default` for people, and ours for our programs. JSON is YAML to kubectl, and spares our daemons a library that they need nowhere else. */
+/**
+ * Writes a kubeconfig whose namespace is `default` for the administrator and metallb-system for other users. It is
+ * JSON, which kubectl accepts and the daemons can read without loading a YAML library.
+ */
 export function writeKubeconfig(
   file: string,
   { url, caFile, user }: { url: string; caFile: string; user: User },

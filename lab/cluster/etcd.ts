@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** etcd's JSON gateway, for what the API server does not offer. */
+/** Calls etcd's JSON gateway for operations that the API server does not expose. */
 import { once } from 'node:events'
 import { request } from 'node:http'
 
-/** Drops all history before this moment, as the API server has it done every five minutes. */
+/** Compacts etcd up to the current revision, as the API server does every five minutes. */
 export async function compact(url: string): Promise<void> {
   const { header } = await call(`${url}/v3/kv/range`, { key: 'AA==', limit: 1, keys_only: true })
   await call(`${url}/v3/kv/compaction`, { revision: header.revision, physical: true })

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** What stands at a path of an object, undefined where that leads nowhere. */
+/** Returns the value at a path in an unstructured object, or undefined if the path does not exist. */
 export function fieldAt(value: unknown, ...path: readonly (string | number)[]): unknown {
   let at = value
   for (const part of path) {

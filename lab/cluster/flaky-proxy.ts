@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Stands between a client and the API server and does what networks, proxies and overloaded servers do: refuses, falls
- * silent, cuts connections, also in the middle of a line. Clients speak HTTP to it and bring their own token.
+ * Fault-injecting proxy in front of the API server. It can return errors, stall, and close connections, even in the
+ * middle of a line. Clients use plain HTTP and send their usual bearer token.
  */
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -12,7 +12,7 @@ type Refusal = Readonly<{ status: number; headers: Readonly<Record<string, strin
 
 export class FlakyProxy {
   readonly url: string
-  /** What was asked, refused requests included: method and path with query. */
+  /** Method and URL of every request received, including rejected ones. */
   readonly requests: string[] = []
   readonly #server: Server
   readonly #target: URL
@@ -23,7 +23,7 @@ export class FlakyProxy {
   #isSilent = false
   #cutAfterBytes = Number.POSITIVE_INFINITY
 
-  /** Listens on a loopback port; `target` is the API server. */
+  /** Starts a proxy on a loopback port that forwards to the API server `target`. */
   static async start(target: Readonly<{ url: string; caFile: string }>): Promise<FlakyProxy> {
     const server = createServer().listen(0, '127.0.0.1')
     await once(server, 'listening')
@@ -39,7 +39,7 @@ export class FlakyProxy {
     this.#server = server.on('request', (incoming, response) => this.#serve(incoming, response))
   }
 
-  /** From now on everything goes through; what was held goes on. */
+  /** Clears all injected faults and resumes stalled requests and responses. */
   pass(): void {
     this.#refusal = null
     this.#isSilent = false
@@ -48,23 +48,23 @@ export class FlakyProxy {
     for (const go of this.#held.splice(0)) go()
   }
 
-  /** Answers every request with this status. What is under way goes on. */
+  /** Responds to every new request with the given status. Requests in progress are unaffected. */
   refuse(status: number, headers: Readonly<Record<string, string>> = {}): void {
     this.#refusal = { status, headers }
   }
 
-  /** Takes requests and bytes, and hands on neither. */
+  /** Keeps accepting requests, but forwards neither requests nor response data. */
   stall(): void {
     this.#isSilent = true
     for (const stream of this.#streams) stream.pause()
   }
 
-  /** Closes all connections of clients. */
+  /** Closes all client connections. */
   cut(): void {
     this.#server.closeAllConnections()
   }
 
-  /** Closes the connection of every answer after this many bytes of it. */
+  /** Closes the connection after the given number of bytes of each response body. */
   cutAfter(bytes: number): void {
     this.#cutAfterBytes = bytes
   }

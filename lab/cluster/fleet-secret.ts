@@ -4,7 +4,7 @@ import type { Manifest } from './api-client.ts'
 import type { ApiServer } from './api-server.ts'
 import { NAMESPACE } from './credentials.ts'
 
-/** The Secret that the fleet controllers of other clusters need to read the cluster `name` with this token. */
+/** Builds the Secret with which fleet controllers in other clusters read the cluster `name`, using the given token. */
 export function fleetSecret(name: string, { url, caFile }: Pick<ApiServer, 'url' | 'caFile'>, token: string): Manifest {
   const ca = readFileSync(caFile).toString('base64')
   const kubeconfig = {

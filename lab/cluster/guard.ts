@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Removing what a run leaves behind after this process, however that ends. */
+/** Runs cleanup commands after this process exits, even if it is killed. */
 import { spawn } from 'node:child_process'
 import type { Socket } from 'node:net'
 
 /**
- * Runs a command of the shell, whose "$@" are `args`, half a second after our end, and again a few times until it succeeds:
- * what dies with us (child.ts) may still be in its way. The guard waits for the end of a pipe from us, which no kind of
- * death can hold back, in a session of its own, where no signal to ours reaches it.
+ * Runs a shell command, with `args` as "$@", 0.5 s after this process exits. It is retried a few times, because child
+ * processes may still be terminating. The helper process detects the exit as EOF on a pipe, which works for any cause
+ * of death, and runs in a separate session so that signals to this process group do not reach it.
  */
 export function afterUs(command: string, ...args: readonly string[]): void {
   const script = `cat; for try in 1 2 3 4 5 6 7 8; do sleep 0.5; ${command} && exit; done`
@@ -15,7 +15,9 @@ export function afterUs(command: string, ...args: readonly string[]): void {
   if (isSocket(guard.stdin)) guard.stdin.unref()
 }
 
-/** What Node makes of a pipe to a child; its type says less. */
+/**
+ * Returns whether a stream is a socket. Node implements child stdio pipes as sockets, but does not type them as such.
+ */
 function isSocket(stream: unknown): stream is Socket {
   return typeof stream === 'object' && stream !== null && 'unref' in stream
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Objects as a cluster's own components or its users would have made them. */
+/** Builds Kubernetes objects as users or control plane components would create them. */
 import type { ApiClient, Manifest } from './api-client.ts'
 import { NAMESPACE } from './credentials.ts'
 
@@ -7,15 +7,15 @@ export function namespace(name: string = NAMESPACE, labels: Readonly<Record<stri
   return { apiVersion: 'v1', kind: 'Namespace', metadata: { name, labels } }
 }
 
-/** A Service of type LoadBalancer; `fields` are those of its spec to add or set otherwise. */
+/** Builds a Service of type LoadBalancer. `fields` are merged into its spec. */
 export function service(name: string, fields: object = {}, metadata: Partial<Manifest['metadata']> = {}): Manifest {
   const ports = [{ name: 'http', protocol: 'TCP', port: 80 }]
-  // Node ports are few, and nobody here uses them.
+  // Node ports are a limited resource, and these tests do not use them.
   const spec = { type: 'LoadBalancer', allocateLoadBalancerNodePorts: false, selector: { app: name }, ports, ...fields }
   return { apiVersion: 'v1', kind: 'Service', metadata: { name, namespace: 'default', ...metadata }, spec }
 }
 
-/** Ready endpoints of a Service, one on each of the nodes. */
+/** Builds an EndpointSlice for a Service, with one ready endpoint on each node. */
 export function endpointSlice(serviceName: string, nodes: readonly string[]): Manifest {
   const endpoints = nodes.map((nodeName, index) => ({
     addresses: [`10.244.${index}.10`],
@@ -32,17 +32,17 @@ export function endpointSlice(serviceName: string, nodes: readonly string[]): Ma
   }
 }
 
-/** A pool of metallb-system with these ranges. */
+/** Builds an IPAddressPool in metallb-system with the given ranges. */
 export function pool(name: string, ...addresses: readonly string[]): Manifest {
   return metallb('IPAddressPool', name, { addresses })
 }
 
-/** An object of metallb.io/v1beta1, or of the version that is given. */
+/** Builds a metallb.io object in metallb-system. The API version defaults to v1beta1. */
 export function metallb(kind: string, name: string, spec: object, version = 'v1beta1'): Manifest {
   return { apiVersion: `metallb.io/${version}`, kind, metadata: { name, namespace: NAMESPACE }, spec }
 }
 
-/** Creates a Node that is ready, as its kubelet would; the address is its InternalIP. */
+/** Creates a Ready Node with `address` as its InternalIP, as a kubelet would. */
 export async function createNode(
   client: ApiClient,
   name: string,

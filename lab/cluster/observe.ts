@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Waiting for something to be true of objects in the API server: by a watch, so that no poll adds to what is measured. */
+/** Waits for conditions on API objects. It uses watches, so that polling does not distort measurements. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Fault } from '../../src/lib/fault.ts'
 import { notObserved } from '../wait.ts'
 import type { ApiClient, List, Manifest } from './api-client.ts'
 
-/** One object of a collection; the path is the collection's. */
+/** Identifies an API object by the REST path of its collection and its name. */
 export type Place = Readonly<{ path: string; name: string }>
 
 const DEADLINE_MS = 30_000
 
 /**
- * Resolves with the object once `holds` is true of it, undefined standing for its absence; throws NotObserved with
- * `what` and the object as it was last seen.
+ * Waits until `holds` is true for the object (undefined if it does not exist) and returns it. On timeout, throws an
+ * error with `what` and the last observed state.
  */
 export async function observed(
   client: ApiClient,
@@ -25,12 +25,15 @@ export async function observed(
   return (await observedAll(client, `${path}?${query}`, { holds: isTrue, what })).get(name)
 }
 
-/** What a collection holds, by name; objects of different namespaces should not have the same one. */
+/** Objects of a collection, keyed by name. Names should be unique across namespaces. */
 export type Objects = ReadonlyMap<string, Manifest>
 
 type Expectation = Readonly<{ holds: (objects: Objects) => boolean; what: string; deadlineMs?: number }>
 
-/** The same for a whole collection, whose path may have a selector as its query. */
+/**
+ * Waits until a condition holds for a collection and returns its objects. `path` may include a selector in its query
+ * string.
+ */
 export async function observedAll(client: ApiClient, path: string, expectation: Expectation): Promise<Objects> {
   const { holds, what, deadlineMs = DEADLINE_MS } = expectation
   const objects = new Map<string, Manifest>()
@@ -57,7 +60,10 @@ export async function observedAll(client: ApiClient, path: string, expectation: 
   }
 }
 
-/** For a second after its CRD came, a resource's storage "is (re)initializing" now and then: 429, ask again. */
+/**
+ * Lists a collection, retrying on HTTP 429. For about a second after a CRD is created, the API server may report that
+ * storage "is (re)initializing".
+ */
 export async function listed(client: ApiClient, path: string, deadlineMs = DEADLINE_MS): Promise<List> {
   for (const end = performance.now() + deadlineMs; ; await sleep(100)) {
     try {

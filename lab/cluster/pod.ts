@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a Pod of the installation is to its program, played without a kubelet: its object, and its variables. */
+/** Emulates a controller or speaker Pod without a kubelet, by providing its Pod object and environment variables. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Manifest } from './api-client.ts'
@@ -13,11 +13,11 @@ export type Pod = Readonly<{
   program: 'controller' | 'speaker'
   name: string
   node: string
-  /** With the host's network, which speakers have, that of the node. */
+  /** Pod IP. For speakers, which use the host network, this is the node's address. */
   address: string
 }>
 
-/** Creates the Pod's object, as it is while it runs. */
+/** Creates the Pod object in the Running phase. */
 export async function createPod({ client }: ApiServer, { program, name, node, address }: Pod): Promise<void> {
   const labels = { app: 'metallb', component: program, 'app.kubernetes.io/component': program }
   const spec = { nodeName: node, serviceAccountName: program, containers: [{ name: program, image: 'none' }] }
@@ -28,7 +28,10 @@ export async function createPod({ client }: ApiServer, { program, name, node, ad
   await client.patchStatus(pod, { phase: 'Running', podIP: address, podIPs: [{ ip: address }] })
 }
 
-/** What the manifests put into its environment; a speaker's waits for the controller to have made the ring's key. */
+/**
+ * Returns the environment variables that the install manifests set for the Pod. For a speaker, waits until the
+ * controller has created the memberlist Secret.
+ */
 export async function variablesOf(server: ApiServer, { program, name, node, address }: Pod): Promise<Variables> {
   const common = { METALLB_NAMESPACE: NAMESPACE, METALLB_POD_NAME: name }
   if (program === 'controller') {
@@ -44,7 +47,7 @@ export async function variablesOf(server: ApiServer, { program, name, node, addr
   }
 }
 
-/** Where the webhooks' Service leads: to a controller at this address. */
+/** Builds the EndpointSlice that points the webhook Service at a controller with the given address. */
 export function webhookEndpoint(address: string): Manifest {
   const labels = { 'kubernetes.io/service-name': 'metallb-webhook-service' }
   return {
@@ -59,7 +62,7 @@ export function webhookEndpoint(address: string): Manifest {
 
 type Variables = Readonly<Record<string, string>>
 
-/** Whose Pod a speaker's would be. */
+/** Waits for the speaker DaemonSet and returns an owner reference to it. */
 async function daemonSet(client: ApiServer['client']): Promise<object> {
   const path = `/apis/apps/v1/namespaces/${NAMESPACE}/daemonsets`
   const owner = await observed(client, { path, name: 'speaker' }, (one) => one !== undefined, 'the DaemonSet is there')
@@ -67,7 +70,10 @@ async function daemonSet(client: ApiServer['client']): Promise<object> {
   return { apiVersion: 'apps/v1', kind: 'DaemonSet', name: 'speaker', uid, controller: true }
 }
 
-/** A directory with what the controller put into the Secret, as a kubelet mounts it. */
+/**
+ * Waits for the memberlist Secret, writes its key to a directory as a kubelet would mount it, and returns that
+ * directory.
+ */
 async function mountedKey({ client }: ApiServer): Promise<string> {
   const place = { path: `/api/v1/namespaces/${NAMESPACE}/secrets`, name: 'memberlist' }
   const secret = await observed(client, place, (object) => object !== undefined, 'the Secret of the ring is there')

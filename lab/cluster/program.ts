@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A program of ours beside the API server: started as a Pod's process is, followed by what it logs. */
+/** Runs a `metallb` command as a child process against the test API server and captures its structured log. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { notObserved } from '../wait.ts'
 import { estimateWorkingSetMb } from '../working-set.ts'
 import { bound } from './child.ts'
 
-/** The sources; `dist/metallb` is the bundle. */
+/** Launcher that runs the TypeScript sources. The bundled equivalent is `dist/metallb`. */
 export const LAUNCHER = join(import.meta.dirname, '../../bin/metallb')
 const DEADLINE_MS = 30_000
 const LAST_LINES = 20
@@ -17,15 +17,15 @@ export type LogLine = Readonly<{ ts: string; level: string; msg: string; [field:
 
 export type ClusterProgramOptions = Readonly<{
   launcher?: string
-  /** Commands that are to run it: `ip netns exec …`, `setpriv …`. */
+  /** Command prefix, such as `ip netns exec …` or `setpriv …`. */
   within?: readonly string[]
   env?: Readonly<Record<string, string>>
 }>
 
 export class ClusterProgram {
-  /** What it logged, in order. */
+  /** Parsed log lines, in order. */
   readonly lines: LogLine[] = []
-  /** Resolves with exit code or signal when it has ended and all it said is in `lines`. */
+  /** Resolves with the exit code or signal once the process has exited and all its output is in `lines`. */
   readonly ended: Promise<number | NodeJS.Signals>
   readonly #command: string
   readonly #process: ChildProcess
@@ -33,7 +33,7 @@ export class ClusterProgram {
   #said = ''
   #hasEnded = false
 
-  /** Starts `metallb ARGS`, which dies with us. */
+  /** Starts `metallb ARGS`. The child is killed when this process exits. */
   constructor(args: readonly string[], { launcher = LAUNCHER, within = [], env = {} }: ClusterProgramOptions = {}) {
     this.#command = `metallb ${args.join(' ')}`
     const [program = '', ...rest] = bound([...within, launcher, ...args])
@@ -55,7 +55,10 @@ export class ClusterProgram {
     return this.#hasEnded
   }
 
-  /** Resolves with the first line, said already or yet to be said, that `is` accepts; throws NotObserved. */
+  /**
+   * Returns the first past or future log line that matches the `msg` string or predicate. Throws on timeout or if the
+   * process exits first.
+   */
   async said(is: string | ((line: LogLine) => boolean), deadlineMs = DEADLINE_MS): Promise<LogLine> {
     const accepts = typeof is === 'string' ? ({ msg }: LogLine) => msg === is : is
     return await this.happened(() => this.lines.find(accepts), {
@@ -64,7 +67,10 @@ export class ClusterProgram {
     })
   }
 
-  /** Asks `probe` now and after each line that is said, until it has an answer; throws NotObserved. */
+  /**
+   * Calls `probe` now and after each log line, and returns its first defined result. Throws on timeout or if the
+   * process exits first.
+   */
   async happened<T>(
     probe: () => T | undefined,
     { what, deadlineMs = DEADLINE_MS }: { what: string; deadlineMs?: number },
@@ -86,13 +92,13 @@ export class ClusterProgram {
     }
   }
 
-  /** As the kernel does it to a process without memory: at once. */
+  /** Kills the process with SIGKILL, as the OOM killer would, and waits for it to exit. */
   async kill(): Promise<void> {
     this.#process.kill('SIGKILL')
     await this.ended
   }
 
-  /** SIGTERM, and its exit code or the signal that ended it. */
+  /** Sends SIGTERM and returns the exit code or terminating signal. */
   async stop(): Promise<number | NodeJS.Signals> {
     this.#process.kill('SIGCONT')
     this.#process.kill('SIGTERM')
@@ -112,7 +118,7 @@ export class ClusterProgram {
     return estimateWorkingSetMb(this.pid)
   }
 
-  /** For an error: what it said last, on stdout and stderr. */
+  /** Returns the last lines of stdout and stderr, for error messages. */
   lastWords(): string {
     const lines = this.#said.trimEnd().split('\n').slice(-LAST_LINES)
     return `${this.#command}, last words:\n  ${lines.join('\n  ')}`
@@ -138,6 +144,6 @@ function asLogLine(line: string): LogLine | undefined {
   try {
     return JSON.parse(line)
   } catch {
-    return undefined // no log line, but it stands among the last words
+    return undefined // The line is not JSON, but it still appears in the log tail.
   }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The limits of a small Pod for a process, as a kubelet would set them: by control groups, of version 1 or 2. */
+/** Applies Pod-like CPU and memory limits to a process with cgroup v1 or v2, as a kubelet would. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readText } from '../read-text.ts'
@@ -11,17 +11,19 @@ const PERIOD_US = 100_000
 let count = 0
 
 export type Limits = Readonly<{
-  /** 0.2 is 20 % of one core. */
+  /** CPU limit in cores, so 0.2 is 20 % of one core. */
   cores: number
   memoryBytes: number
 }>
 
 export class Quota {
-  /** The command that puts what follows below these limits. */
+  /** Command prefix that runs a command inside the cgroups. */
   readonly within: readonly string[]
   readonly #memory: string
 
-  /** Makes control groups, which a guard removes after us. Throws what the kernel says: it takes root. */
+  /**
+   * Creates the cgroups, which are removed after this process exits. Requires root; errors from the kernel are thrown.
+   */
   constructor({ cores, memoryBytes }: Limits) {
     const name = `${RUN_PREFIX}${process.pid}-${++count}`
     const unified = existsSync(join(ROOT, 'cgroup.controllers'))
@@ -54,7 +56,7 @@ export class Quota {
     return (Number(usage ?? Number.NaN) - Number(inactive)) / 1e6
   }
 
-  /** How often the kernel killed a process here because there was no memory left. */
+  /** Returns the number of OOM kills in the cgroup. */
   kills(): number {
     const text =
       readText(join(this.#memory, 'memory.oom_control')) ?? readFileSync(join(this.#memory, 'memory.events'), 'utf8')

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The directory of this process's run, which is gone soon after the process, however that ended. */
+/** Creates temporary directories that are removed shortly after this process exits, even if it is killed. */
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { createRunDirectory } from '../run-directory.ts'
@@ -8,7 +8,7 @@ import { afterUs } from './guard.ts'
 let root: string | undefined
 let count = 0
 
-/** Makes a new directory below the run's own, `NAME-1`, `NAME-2` and so on. */
+/** Creates a numbered directory (`NAME-1`, `NAME-2`, ...) under the run directory and returns its path. */
 export function scratchDirectory(name: string): string {
   if (root === undefined) {
     root = createRunDirectory()

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * One of several clusters: an API server, our controllers and an application on two nodes, each on a machine of its own.
- * Rules that the lab makes stand in for kube-proxy.
+ * One member cluster of the multi-cluster test environment: an API server, the controllers, and an application on two
+ * nodes. Each host is a network namespace, and nftables rules emulate kube-proxy.
  */
 import { mkdirSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
@@ -22,15 +22,18 @@ import { type ClusterPlan, NODE_PORT, type NodePlan, POD_PORT, SITE_NODE_PORT } 
 const READY_MS = 60_000
 const DEPLOY = join(import.meta.dirname, '../../deploy/manifests')
 const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
-/** Machines of their own would not slow each other down: what starts here does not keep routers and nodes from their work. */
+/**
+ * Lowers the priority of the control plane, so that its startup does not starve routers and nodes, which would be
+ * separate machines in production.
+ */
 const PATIENTLY = ['nice', '-n', '10']
-/** Service accounts of our programs. */
+/** Service account of each component. */
 const ACCOUNTS = { controller: 'controller', speaker: 'speaker', 'fleet-controller': 'fleet' } as const
-/** As which other clusters read this one. */
+/** Service account with which other clusters read this one. */
 const READER = 'metallb-fleet-reader'
-/** The account and the namespace of deploy/manifests/leases.yaml. */
+/** Name of both the service account and the namespace in deploy/manifests/leases.yaml. */
 const LEASES = 'metallb-leases'
-/** The manifests have no webhooks here: whoever applies something need not wait for a controller. */
+/** Webhooks are not installed, so that objects can be applied without waiting for a controller. */
 const WEBHOOKS = 'ValidatingWebhookConfiguration'
 
 export class FleetCluster {
@@ -40,7 +43,7 @@ export class FleetCluster {
   readonly #directory: string
   readonly #programs: ClusterProgram[] = []
   #pods: readonly Program[] = []
-  /** Arguments of the fleet controller; null: there is none. */
+  /** Arguments of the fleet controller, or null if it is not installed. */
   #fleetArgs: readonly string[] | null = null
   #fleetController: ClusterProgram | undefined
   #front: FrontServers | undefined
@@ -52,7 +55,7 @@ export class FleetCluster {
     this.#directory = directory
   }
 
-  /** Starts everything on these machines but the fleet controller; resolves when all is ready. */
+  /** Starts all components except the fleet controller on the given hosts, and waits until they are ready. */
   static async start(plan: ClusterPlan, place: FleetPlace): Promise<FleetCluster> {
     const directory = join(place.directory, `cluster-${plan.name}`)
     mkdirSync(directory)
@@ -79,12 +82,15 @@ export class FleetCluster {
     return [this.plan.host, ...this.plan.nodes.map(({ name }) => name)]
   }
 
-  /** Where the fleet controller has its local socket. */
+  /** Directory that contains the fleet controller's admin socket. */
   get runDirectory(): string {
     return join(this.#directory, `run-${this.plan.host}-fleet-controller`)
   }
 
-  /** kubectl as a user has it, or our plugin for it. Throws a CommandFault with what it says. */
+  /**
+   * Runs kubectl, or the plugin if the first argument is `metallb`, as the administrator. Throws a `CommandError` with
+   * its stderr on failure.
+   */
   async kubectl(args: readonly string[], input?: string): Promise<string> {
     const { kubectl, kubeconfig } = this.server
     const path = `PATH=${dirname(kubectl)}${delimiter}${SEARCH_PATH}`
@@ -94,8 +100,8 @@ export class FleetCluster {
   }
 
   /**
-   * Installs the fleet controller with the name of this cluster, starts it with further arguments, and resolves to the
-   * Secret for the others. `publishes`: with a DNS server and a balancer.
+   * Installs and starts the fleet controller with additional arguments, and returns the Secret that other clusters need
+   * to read this one. With `publishes`, also starts a DNS server and a balancer.
    */
   async joinFleet(args: readonly string[] = [], { publishes = false } = {}): Promise<string> {
     await apply(this.server.client, join(DEPLOY, 'fleet/fleet.yaml'))
@@ -110,18 +116,21 @@ export class FleetCluster {
     return await this.kubectl(['metallb', 'fleet', 'secret', this.name])
   }
 
-  /** Puts the token of an account into the Secret of the same name, as Kubernetes' own controllers do, which do not run here. */
+  /**
+   * Writes a service account's token into the Secret of the same name. This replaces Kubernetes' token controller,
+   * which does not run here.
+   */
   async fillToken(account: string, namespace: string): Promise<void> {
     const token = Buffer.from(this.server.tokenFor(account, namespace)).toString('base64')
     await this.kubectl(['-n', namespace, 'patch', 'secret', account, '-p', JSON.stringify({ data: { token } })])
   }
 
-  /** Its machines go on, and nobody reaches them, or they are reached again. */
+  /** Sets the switch ports of all the cluster's hosts down or up. The processes keep running. */
   async links(state: 'up' | 'down'): Promise<void> {
     await run(['ip', '-batch', '-'], this.machines.map((name) => `link set ${name} ${state}`).join('\n'))
   }
 
-  /** All at once, as if its power were cut: nobody there says goodbye. */
+  /** Simulates a power failure: disconnects all hosts and kills all processes without a graceful shutdown. */
   async lose(): Promise<void> {
     await this.links('down')
     const programs = this.#programs.splice(0)
@@ -130,41 +139,46 @@ export class FleetCluster {
     this.#front?.kill()
   }
 
-  /** Its machines start again, with what their disks have. */
+  /** Reconnects the hosts and restarts all processes with their persisted state. */
   async comeBack(): Promise<void> {
     await this.links('up')
     await Promise.all([this.server.start(), this.#startPods(), this.#front?.start()])
     await Promise.all([this.#startPrograms(), this.#startFleetController()])
   }
 
-  /** `by` is a command that runs it, such as one that gives it another clock. */
+  /** Restarts the fleet controller, optionally under a wrapper command, for example one that skews its clock. */
   async restartFleetController(by: readonly string[] = []): Promise<void> {
     await this.#fleetController?.stop()
     await this.#startFleetController(by)
   }
 
-  /** As the kernel does it to a process without memory. `restartFleetController` starts the next one. */
+  /**
+   * Kills the fleet controller with SIGKILL, as the OOM killer would. Use `restartFleetController` to start a new one.
+   */
   async killFleetController(): Promise<void> {
     await this.#fleetController?.kill()
   }
 
-  /** What `metallb fleet status` prints in the Pod of the fleet controller. */
+  /** Returns the output of `metallb fleet status` as run in the fleet controller's Pod. */
   async fleetStatus(): Promise<string> {
     const command = [LAUNCHER, 'fleet', 'status', '--run-dir', this.#runDirectory(this.plan.host, 'fleet-controller')]
-    return await run(['sh', '-c', '"$@" || [ $? = 1 ]', 'sh', ...command]) // 1: something is in trouble
+    // Exit code 1 means that something is unhealthy.
+    return await run(['sh', '-c', '"$@" || [ $? = 1 ]', 'sh', ...command])
   }
 
-  /** The servers of its HAProxy that are not in maintenance; none if the cluster has no HAProxy. */
+  /**
+   * Returns the HAProxy backend servers that are not in maintenance, or an empty list if the cluster has no HAProxy.
+   */
   async readBalancerServers(): Promise<readonly BalancerServer[]> {
     return (await this.#front?.readBalancerServers()) ?? []
   }
 
-  /** From now on the application answers everything with 500, or as before. */
+  /** Toggles whether the application responds to every request with HTTP 500. */
   toggleFailure(): void {
     for (const pod of this.#pods) pod.signal('SIGUSR2')
   }
 
-  /** Lets requests for these addresses, and for the node port, reach the application on each node. */
+  /** Installs rules on each node that forward the given addresses and the node ports to the application. */
   async forward(...addresses: readonly string[]): Promise<void> {
     const balancer = this.#front ? [this.#front.balancer] : []
     await Promise.all(
@@ -200,13 +214,13 @@ export class FleetCluster {
 
   async #startFleetController(by: readonly string[] = []): Promise<void> {
     if (!this.#fleetArgs) return
-    const silent = ['--port=0', '--health-probe-port=0'] // the controller has these ports on this machine
+    const silent = ['--port=0', '--health-probe-port=0'] // The controller already uses the default ports on this host.
     const args = [`--cluster=${this.name}`, `--pod-ip=${this.plan.address}`, ...silent, ...this.#fleetArgs]
     this.#fleetController = this.#run('fleet-controller', this.plan.host, args, by)
     await this.#fleetController.said('leading', READY_MS)
   }
 
-  /** Starts one of our programs on one of the machines. */
+  /** Starts a component on one of the cluster's hosts. */
   #run(name: keyof typeof ACCOUNTS, host: string, args: readonly string[], by: readonly string[] = []): ClusterProgram {
     const runDirectory = this.#runDirectory(host, name)
     const own = ['--kubeconfig', this.server.kubeconfigFor(ACCOUNTS[name]), '--run-dir', runDirectory]

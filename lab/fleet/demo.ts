@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `make fleet-demo`: one address, three clusters, and a client that sees who serves. Exit code 0 only if all was seen. */
+/**
+ * Entry point of `make fleet-demo`: three clusters share one address, and a client verifies which one serves it. Exits
+ * with 0 only if every step passes.
+ */
 import { basename } from 'node:path'
 import { parseArgs } from 'node:util'
 import { play, teller } from '../play.ts'
@@ -40,7 +43,7 @@ async function perform(directory: string, { keep, routers, tolerance }: Options)
   return ok ? 0 : 1
 }
 
-/** Leaves everything running; ends with the sandbox. */
+/** Prints instructions for exploring the clusters and blocks until the sandbox is stopped. */
 async function stay({ directory, kubectl }: FleetScene, ok: boolean): Promise<never> {
   reportOutcome(ok ? 0 : 1)
   const enter = `lab/enter ${basename(directory)}`

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the fleet controller of a cluster fills: a DNS server for its names, and a balancer for its clients. */
+/**
+ * Runs the two servers that a cluster's fleet controller configures: PowerDNS for hostnames and HAProxy for client
+ * traffic.
+ */
 import { join } from 'node:path'
 import { type BalancerServer, readBalancerServers, startBalancer } from '../balancer.ts'
 import type { ApiClient } from '../cluster/api-client.ts'
@@ -12,7 +15,7 @@ import { BALANCER, SITE, ZONE } from './objects.ts'
 import type { ClusterPlan } from './plans.ts'
 
 const API_PORT = 8081
-/** Their Pods are on the machine of the fleet controller. */
+/** Pod IPs of the servers, which run on the fleet controller's host. */
 const POD_IPS = { dns: '127.0.0.2', balancer: '127.0.0.3' }
 
 export class FrontServers {
@@ -29,24 +32,24 @@ export class FrontServers {
     this.#keys = join(this.#directory, 'keys')
   }
 
-  /** Flags with which the fleet controller finds them. */
+  /** Fleet controller flags that enable both servers. */
   get flags(): readonly string[] {
     return [
       `--dns-zones=${ZONE}`,
-      `--dns-name-servers=${this.#plan.name}=${this.#plan.address}`, // the others come with their Secrets
+      `--dns-name-servers=${this.#plan.name}=${this.#plan.address}`, // The other clusters' name servers are read from their Secrets.
       '--balancer',
       `--control-keys=${this.#keys}`,
     ]
   }
 
-  /** How clients of the balancer's address reach it. */
+  /** Forwarding rule that sends traffic for the balancer's address to HAProxy. */
   get balancer(): Frontend {
     const { host, address } = this.#plan
     const backends = [{ pod: 'balancer', node: host, ip: address, port: BALANCER.port }]
     return { ip: BALANCER.address, protocol: 'TCP', port: 80, backends }
   }
 
-  /** Makes their keys and their Pods, and starts them. */
+  /** Creates the control keys and Pod objects, and starts the servers. */
   async install(client: ApiClient): Promise<void> {
     await mountControlKeys(this.#keys)
     for (const server of ['dns', 'balancer'] as const) await showServerPod(client, server, POD_IPS[server])
@@ -62,7 +65,7 @@ export class FrontServers {
     this.#programs = [...servers, startHaproxy(dns, `127.0.0.1:${API_PORT}`)]
   }
 
-  /** The servers that its HAProxy uses or may use now. */
+  /** Returns the HAProxy backend servers that are not in maintenance. */
   async readBalancerServers(): Promise<readonly BalancerServer[]> {
     return await readBalancerServers(this.#placeOf('balancer').directory)
   }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What users apply to each of several clusters, so that all of them announce one address. */
+/** Builds the manifests that the multi-cluster tests and demo apply to each cluster. */
 import type { Manifest } from '../cluster/api-client.ts'
 import { endpointSlice, metallb, service } from '../cluster/objects.ts'
 import { BFD, type ClusterPlan, NODE_PORT, PASSWORD, POD_PORT, ROUTERS, SITE_NODE_PORT } from './plans.ts'
@@ -7,10 +7,13 @@ import { BFD, type ClusterPlan, NODE_PORT, PASSWORD, POD_PORT, ROUTERS, SITE_NOD
 export const ADDRESS = '203.0.113.10'
 const APP = 'demo-app'
 const HEALTH_CHECK = { http: { path: '/health' }, interval: '1s', timeout: '1s', passes: 2, fails: 3 }
-/** How long clients may reach a member that fails its checks: interval × fails + timeout + 1 s. */
+/**
+ * Maximum time for which clients may still reach a member that fails its health checks: interval × failure threshold +
+ * timeout + 1 s.
+ */
 export const FAILURE_MS = 5000
 
-/** A ready Pod of the application on each node. */
+/** Builds the application's EndpointSlice, with one ready Pod on each node. */
 export function demoEndpoints({ nodes }: ClusterPlan): Manifest {
   const slice = endpointSlice(APP, [])
   const conditions = { ready: true, serving: true, terminating: false }
@@ -18,7 +21,10 @@ export function demoEndpoints({ nodes }: ClusterPlan): Manifest {
   return { ...slice, ports: [{ name: '', protocol: 'TCP', port: POD_PORT }], endpoints }
 }
 
-/** The same in all clusters but for their AS: routers with BFD, a pool with the common address, and the application. */
+/**
+ * Builds a cluster's base objects: BGPPeers with BFD, a pool with the anycast address, and the application. Only the AS
+ * number and endpoints differ between clusters.
+ */
 export function demoObjects(plan: ClusterPlan): Manifest[] {
   const { intervalMs, multiplier: detectMultiplier } = BFD
   const peers = ROUTERS.map(({ name, address, asn }) => {
@@ -38,26 +44,28 @@ export function demoObjects(plan: ClusterPlan): Manifest[] {
   ]
 }
 
-/** The name that stands for all clusters, in the zone that their DNS servers have. */
+/** DNS zone that the name servers of all clusters serve. */
 export const ZONE = 'example.com'
 export const HOSTNAME = `demo.${ZONE}`
-/** Also of a GlobalService: each cluster has an address of its own for it. */
+/** Name of the Service and GlobalService that have a different address in each cluster. */
 export const SITE = 'site'
-/** The balancer of all clusters, and where it listens in its Pod. */
+/** Name and anycast address of the HAProxy balancer, and its container port. */
 export const BALANCER = { name: 'metallb-balancer', address: '192.168.100.200', port: 8080 }
-/** By cluster: what its own pool has, and the address that `site` asks for. */
+/** Range of each cluster's local pool, and the address that the `site` Service requests from it. */
 const OWN: Readonly<Record<string, Readonly<{ range: string; address: string }>>> = {
   a: { range: '192.168.100.1-192.168.100.50', address: '192.168.100.10' },
   b: { range: '192.168.100.51-192.168.100.100', address: '192.168.100.60' },
   c: { range: '192.168.100.101-192.168.100.150', address: '192.168.100.110' },
 }
 
-/** The address of `site` in this cluster. */
+/** Returns the address of the `site` Service in a cluster. */
 export function ownAddress({ name }: Pick<ClusterPlan, 'name'>): string {
   return OWN[name]?.address ?? ''
 }
 
-/** The application once more, with an address from the cluster's own pool. */
+/**
+ * Builds the objects that expose the application as the `site` Service, with an address from the cluster's local pool.
+ */
 export function siteObjects(plan: ClusterPlan): Manifest[] {
   const annotations = { 'metallb.io/loadBalancerIPs': ownAddress(plan) }
   const slice = demoEndpoints(plan)
@@ -71,7 +79,7 @@ export function siteObjects(plan: ClusterPlan): Manifest[] {
   ]
 }
 
-/** The balancer, as the chart makes it: all clusters announce its address. */
+/** Builds the balancer's objects as the Helm chart does. All clusters announce its address. */
 export function balancerObjects(plan: ClusterPlan): Manifest[] {
   const { name, address, port } = BALANCER
   const pool = metallb('IPAddressPool', name, { addresses: [`${address}/32`], autoAssign: false })
@@ -101,14 +109,14 @@ export function balancerObjects(plan: ClusterPlan): Manifest[] {
   ]
 }
 
-/** One name for all, with this policy. */
+/** Builds the GlobalService that publishes one hostname for all clusters, with the given policy. */
 export function namedService(clusters: readonly object[], policy: 'failover' | 'weighted'): Manifest {
   const spec = { hostnames: [HOSTNAME], ttl: '1s', clusters, policy, healthCheck: HEALTH_CHECK }
   const metadata = { name: SITE, namespace: 'default' }
   return { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata, spec }
 }
 
-/** One address for all: the first of these clusters that can serve gets the traffic. */
+/** Builds the GlobalService for the anycast address. The first healthy cluster in the list receives the traffic. */
 export function globalService(clusters: readonly ClusterPlan[]): Manifest {
   const order = clusters.map(({ name }) => ({ name }))
   const spec = { address: ADDRESS, clusters: order, policy: 'failover', healthCheck: HEALTH_CHECK }

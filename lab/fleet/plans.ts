@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Three clusters and two routers on one link, and a client behind the routers: names, numbers and addresses. */
+/**
+ * Defines the multi-cluster test topology: three clusters and two routers on one link, and a client behind the routers.
+ */
 import type { HostPlan } from '../host.ts'
 import type { RouterPlan } from '../routers/router.ts'
 import { forwardingLines, type UplinkKind, type UplinkPlan } from '../uplink-plans.ts'
@@ -7,14 +9,14 @@ import { forwardingLines, type UplinkKind, type UplinkPlan } from '../uplink-pla
 export type NodePlan = Readonly<{
   name: string
   address: string
-  /** Of the Pod that runs on it. */
+  /** Address of the application Pod on this node. */
   podAddress: string
 }>
 
 export type ClusterPlan = Readonly<{
   name: string
   asn: number
-  /** The machine that has its API server and its controllers. */
+  /** Name of the host that runs the API server and the controllers. */
   host: string
   address: string
   nodes: readonly NodePlan[]
@@ -25,14 +27,14 @@ export const CLUSTERS: readonly ClusterPlan[] = [
   cluster('b', 2, 64_502),
   cluster('c', 3, 64_503),
 ]
-/** Of the application's Service, on each node, and of its Pods. */
+/** Node port of the application's Service. */
 export const NODE_PORT = 30_080
 export const POD_PORT = 5678
-/** Of the Service that has another address in each cluster. */
+/** Node port of the `site` Service, which has a different address in each cluster. */
 export const SITE_NODE_PORT = 30_081
-/** In both directions: routers and speakers notice after 750 ms that nothing comes from the other any more. */
+/** BFD timers of both routers and speakers, giving a detection time of 750 ms. */
 export const BFD = { intervalMs: 250, multiplier: 3 }
-/** What the routers and all speakers know. */
+/** TCP MD5 password shared by the routers and all speakers. */
 export const PASSWORD = 'secure-bgp-password'
 export const ROUTER_AS = 64_501
 export const ROUTERS: readonly UplinkPlan[] = [1, 2].map((number) => ({
@@ -46,10 +48,10 @@ export const ROUTERS: readonly UplinkPlan[] = [1, 2].map((number) => ({
     metric: number * 10,
   },
 }))
-/** Of the switch itself, where this process is. */
+/** Address of the switch, in whose network namespace this process runs. */
 export const OWN_ADDRESS = '10.0.0.254'
 
-/** Sends on what is for others, and never tells the sender a shorter way. */
+/** Sysctls that enable IP forwarding and disable ICMP redirects. */
 const FORWARDING = { ip_forward: 1, 'conf/all/send_redirects': 0, 'conf/eth0/send_redirects': 0 }
 
 function cluster(name: string, number: number, asn: number): ClusterPlan {
@@ -61,15 +63,15 @@ function cluster(name: string, number: number, asn: number): ClusterPlan {
   return { name, asn, host: `cluster-${name}`, address: `10.0.0.${number}0`, nodes }
 }
 
-/** The machines of a cluster; the first runs no Pods. */
+/** Returns the host configurations of a cluster: first the control plane host, which runs no Pods, then the nodes. */
 export function clusterHosts({ host, address, nodes }: ClusterPlan): HostPlan[] {
   return [
     { ...machine(host, address), routes: [{ to: 'default', via: '10.0.0.1' }] },
     ...nodes.map((node) => ({
       ...machine(node.name, node.address),
       ownAddresses: [node.podAddress],
-      settings: FORWARDING, // to what runs on other machines, as the balancer does
-      // What the client sent by a router goes back by the same one.
+      settings: FORWARDING, // Nodes forward to backends on other hosts, such as the balancer.
+      // Replies to the client return through the router that carried the request.
       routes: [
         { to: 'default', via: '10.0.0.1' },
         ...ROUTERS.flatMap(({ address: via, cable }) => (cable ? { to: cable.range, via } : [])),
@@ -80,9 +82,9 @@ export function clusterHosts({ host, address, nodes }: ClusterPlan): HostPlan[] 
 
 export const CLIENT: HostPlan = machine('client', '10.0.0.100')
 
-/** The machine of a router, on the switch. */
+/** Returns the configuration of the network namespace in which a router runs. */
 export function routerHost({ name, address }: UplinkPlan): HostPlan {
-  // Each connection may take another way, and a router stays in the way of all of them.
+  // Each connection may use a different ECMP path. Redirects are disabled so that the router stays on the path.
   return { ...machine(name, address), settings: { ...FORWARDING, fib_multipath_hash_policy: 1 } }
 }
 
@@ -91,7 +93,7 @@ function machine(name: string, address: string): HostPlan {
   return { name, address, mac: `02:00:00:00:03:${last}`, ownAddresses: [], routes: [], settings: {} }
 }
 
-/** What a router is told: a neighbour on each node, with password and BFD. */
+/** Returns a router's BGP configuration: one neighbor per node, with a password and BFD. */
 export function fleetRouterPlan(kind: UplinkKind, { address: localAddress, asn }: UplinkPlan): RouterPlan {
   const neighbors = CLUSTERS.flatMap(({ asn: remoteAs, nodes }) =>
     nodes.map(({ address }) => ({

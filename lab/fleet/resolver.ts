@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The resolver that a client asks for names, as a company or a provider has it: unbound. */
+/** Runs unbound as the client's recursive DNS resolver, like that of a company or ISP. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Host } from '../host.ts'
 import { Program } from '../program.ts'
 
-/** Starts it on this machine; it asks these servers for the zone. Resolves when it answers. */
+/**
+ * Starts unbound on the host with `servers` as the zone's authoritative name servers, and waits until it serves
+ * queries.
+ */
 export async function startResolver(
   host: Host,
   { zone, servers, directory }: Readonly<{ zone: string; servers: readonly string[]; directory: string }>,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The scenery of several clusters: three of them and two routers on one link, and a client behind the routers. */
+/** Fixture for multi-cluster tests: three clusters and two routers on one link, and a client behind the routers. */
 import { join } from 'node:path'
 import { run } from '../command.ts'
 import type { Host } from '../host.ts'
@@ -15,15 +15,15 @@ export type FleetScene = Readonly<{
   client: Host
   clusters: readonly FleetCluster[]
   routers: readonly Uplink[]
-  /** The path of a kubectl with a context for each cluster, and with our plugin. */
+  /** Path of a kubectl wrapper that has the metallb plugin and one context per cluster. */
   kubectl: string
 }>
 
-/** What the client reaches by the routers: the address of all clusters, and those of each. */
+/** Ranges that the client reaches through the routers: the anycast address and the per-cluster addresses. */
 const RANGES = ['203.0.113.0/24', '192.168.100.0/24']
 const CUT = 'cut'
 
-/** Builds everything in the current sandbox; resolves when all is ready. Throws a Fault where a program is missing. */
+/** Builds the fixture in the current sandbox and waits until it is ready. Throws if a required binary is missing. */
 export async function buildFleet(directory: string, asked?: UplinkKind): Promise<FleetScene> {
   const plans = [CLIENT, ...ROUTERS.map(routerHost), ...CLUSTERS.flatMap(clusterHosts)]
   const [client, ...hosts] = await buildNetwork(plans)
@@ -38,10 +38,10 @@ export async function buildFleet(directory: string, asked?: UplinkKind): Promise
   return { directory, client, clusters, routers, kubectl }
 }
 
-/** Names of machines on the switch. */
+/** A set of hosts on the switch, identified by name. */
 type Machines = Pick<FleetCluster, 'machines'>
 
-/** Nothing passes between the machines of two clusters any more; both go on reaching everybody else. */
+/** Drops all traffic between the hosts of two clusters. Both can still reach all other hosts. */
 export async function cutLink(one: Machines, other: Machines): Promise<void> {
   const [from, to] = [one, other].map(({ machines }) => machines.join(', '))
   const rules = [
@@ -56,17 +56,17 @@ export async function cutLink(one: Machines, other: Machines): Promise<void> {
   await run(['nft', '-f', '-'], rules.join('\n'))
 }
 
-/** Nothing passes between this cluster and the other ones any more; routers and client reach all of them. */
+/** Drops all traffic between one cluster and the others. The routers and the client still reach every cluster. */
 export async function cutOff({ clusters }: FleetScene, cluster: FleetCluster): Promise<void> {
   await cutLink(cluster, { machines: clusters.flatMap((other) => (other === cluster ? [] : other.machines)) })
 }
 
-/** Ends all cuts. */
+/** Removes all network partitions between clusters. */
 export async function healLink(): Promise<void> {
   await run(['nft', 'delete', 'table', 'bridge', CUT])
 }
 
-/** Ends all programs, without which this process would not end by itself. */
+/** Stops all processes of the fixture, which would otherwise keep the test process alive. */
 export async function endFleet({ client, clusters, routers }: FleetScene): Promise<void> {
   client.dismiss()
   await Promise.all([

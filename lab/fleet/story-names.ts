@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Steps of the story in which each cluster has an address of its own, and clients find them by a name or a balancer. */
+/**
+ * Fleet demo steps in which each cluster has a separate address, and clients reach the clusters through DNS or a
+ * balancer.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import type { Host } from '../host.ts'
@@ -22,15 +25,15 @@ import type { FleetScene } from './scene.ts'
 import { applyToAll, from, PAGE_BY_BALANCER, PAGE_BY_NAME, trafficIs, visit } from './watching.ts'
 import { namesLeadTo } from './ways.ts'
 
-/** Shares of clusters a, b and c, in percent. */
+/** Traffic weights of clusters a, b and c, in percent. */
 const WEIGHTS = [70, 20, 10]
 const QUESTIONS = 2000
 const VISITS = 200
 const TIMEOUT_MS = 900
 const POLL_MS = 50
-/** Prometheus waits for ten seconds. */
+/** Same as Prometheus's default scrape timeout. */
 const SCRAPE_MS = 10_000
-/** Four standard deviations of the largest share. */
+/** Allowed deviation from a weight in percentage points: four standard deviations of the largest share. */
 const MOST_OFF = 4.1
 
 export async function shareName(scene: FleetScene, tell: Tell): Promise<string> {
@@ -40,7 +43,7 @@ export async function shareName(scene: FleetScene, tell: Tell): Promise<string> 
   const members = clusters.map(({ name }) => ({ name }))
   const objects = (plan: ClusterPlan) => [...siteObjects(plan), namedService(members, 'failover')]
   await applyToAll(clusters.slice(0, -1), objects)
-  await namesLeadTo(scene, clusters.slice(0, 1)) // clients ask any of the DNS servers
+  await namesLeadTo(scene, clusters.slice(0, 1)) // Clients may query any of the DNS servers.
   await knowEachOther(scene)
   tell(
     `the DNS server of each cluster answers for ${HOSTNAME}, also that of c, which does not have the GlobalService yet`,
@@ -56,7 +59,10 @@ export async function shareName(scene: FleetScene, tell: Tell): Promise<string> 
   return `${HOSTNAME} is ${a}`
 }
 
-/** Each DNS server was installed with its own address only, and has those of the others from `fleet join`. */
+/**
+ * Verifies that each DNS server has NS records for all clusters. It is installed with only its local address and learns
+ * the others through `fleet join`.
+ */
 async function knowEachOther({ clusters, client }: FleetScene): Promise<void> {
   const wanted = clusters.map(({ name }) => `ns-${name}.${ZONE}.`).join()
   for (const { name, plan } of clusters) {
@@ -125,7 +131,7 @@ async function waitForBalancerWeights({ clusters }: FleetScene, limitMs: number)
   return Math.round(performance.now() - startMs)
 }
 
-/** What Prometheus would read from the controller of each cluster. */
+/** Scrapes each cluster's controller metrics, as Prometheus would, and reports the number of addresses in use. */
 export async function measure({ clusters, client }: FleetScene, tell: Tell): Promise<string> {
   const used = await Promise.all(
     clusters.map(async ({ name, plan }) => {
@@ -145,7 +151,7 @@ async function inTurn<T>(times: number, work: () => Promise<T>): Promise<T[]> {
   return results
 }
 
-/** What the resolver of the client says. */
+/** Resolves the demo hostname through the client's resolver. */
 async function resolved(client: Host): Promise<string> {
   return (await client.run(['dig', '@127.0.0.1', '+short', HOSTNAME])).trim()
 }

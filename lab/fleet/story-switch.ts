@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Steps of the story in which somebody types a command for all clusters. */
+/** Fleet demo steps in which an operator runs a `kubectl metallb fleet` command that affects all clusters. */
 import { run } from '../command.ts'
 import type { Tell } from '../play.ts'
 import { describeVisits, noneLost } from '../visits.ts'
@@ -7,14 +7,14 @@ import { notObserved } from '../wait.ts'
 import type { FleetScene } from './scene.ts'
 import { from, PAGE_BY_BALANCER, PAGE_BY_NAME, visit } from './watching.ts'
 
-/** Runs `kubectl metallb fleet …` at the workstation, and tells what it prints. */
+/** Runs `kubectl metallb fleet …` on the operator's workstation and logs its output. */
 export async function typeFleet({ kubectl }: FleetScene, tell: Tell, words: string): Promise<void> {
   tell(`$ kubectl metallb fleet ${words}`)
   const said = await run([kubectl, 'metallb', 'fleet', ...words.split(' ')])
   for (const line of said.trimEnd().split('\n')) tell(`  ${line}`)
 }
 
-/** To the last cluster and back. No request is lost, and none is answered by the cluster between them. */
+/** Switches traffic from cluster a to c and back, and verifies that no request is lost or served by cluster b. */
 export async function switchAndReturn(scene: FleetScene, tell: Tell): Promise<string> {
   const ways = Object.entries({ 'one name': PAGE_BY_NAME, 'the balancer': PAGE_BY_BALANCER })
   const all = await Promise.all(ways.map(async ([name, url]) => ({ name, visits: await visit(scene, url) })))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The story of `make fleet-demo`: one address, three clusters, and a client that asks for it a hundred times a second. */
+/** Steps of `make fleet-demo`: three clusters share one address, which a client requests 100 times per second. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fieldAt, listAt } from '../../src/lib/unchecked.ts'
 import { observed } from '../cluster/observe.ts'
@@ -23,7 +23,7 @@ import {
 } from './watching.ts'
 import { namesLeadTo } from './ways.ts'
 
-/** `tolerance`: by how much a time may be beyond its bound. */
+/** Fleet fixture plus `tolerance`, the factor by which all time limits are multiplied. */
 type Play = FleetScene & Readonly<{ tolerance: number }>
 
 export const FLEET_STORY: readonly Step<Play>[] = [
@@ -43,17 +43,17 @@ export const FLEET_STORY: readonly Step<Play>[] = [
   { name: 'all clusters have metrics', play: measure },
 ]
 
-/** What is promised for a cluster whose routers have BFD with its nodes. */
+/** Documented failover limit for a cluster whose nodes have BFD sessions with the routers. */
 const MOST_LOST_MS = 1000
-/** The others answer to probes after this long at the latest, on a busy machine, too. */
+/** Long enough for the other clusters to respond to health probes, even on a busy machine. */
 const PATIENCE_MS = 30_000
 /**
- * Our limit for a name is FAILURE_MS, and applies to the DNS servers. A client also waits for its resolver, which keeps the old
- * answer for the TTL and retries the lost servers with exponential backoff. Unbound needs between 0 and 5 s for that, at random
- * (docs/dev/demo.md), so the client's limit is the sum of both.
+ * The failover limit for a hostname, `FAILURE_MS`, applies to the DNS servers. A client also waits for its resolver,
+ * which caches the old record for the TTL and retries the lost servers with exponential backoff. Unbound needs a random
+ * 0 to 5 s for that (docs/dev/demo.md), so the client's limit is the sum of both.
  */
 const RESOLVER_LIMIT_MS = FAILURE_MS + 5000
-/** Several decisions of each fleet controller. */
+/** Covers several evaluations by each fleet controller. */
 const CALM_MS = 3000
 const DEMO_APP = { path: GLOBAL_SERVICES, name: 'demo-app' }
 
@@ -131,7 +131,7 @@ async function drain(scene: FleetScene, tell: Tell): Promise<string> {
   return await moveTo(scene, 'b', tell, async () => await command(a, tell, 'metallb', 'fleet', 'drain', 'a'))
 }
 
-/** What a cluster that is maintained is for: it still serves if nobody else does, and needs no API server for that. */
+/** Verifies that a drained cluster still serves when all others fail, even while its API server is down. */
 async function loseOthers(scene: Play, tell: Tell): Promise<string> {
   const [a, ...others] = scene.clusters
   if (!a) throw new Error('there are three clusters')
@@ -185,8 +185,8 @@ async function mendApplication(scene: FleetScene, tell: Tell): Promise<string> {
   const [a] = named(scene)
   tell('the application of cluster a works again')
   const outcome = await moveTo(scene, 'a', tell, () => a.toggleFailure())
-  // Cluster a has failed several times by now, so the others need more good probes before their names and balancers return to it.
-  // The next step would otherwise overlap with that return.
+  // Cluster a has failed several times by now, so the other clusters require more successful probes before DNS and
+  // balancers fail back to it. Wait for that, so that it does not overlap with the next step.
   await trafficIs(scene.clusters, 'a', SITE)
   tell('the DNS servers and balancers of all clusters lead to cluster a again')
   return outcome
@@ -210,7 +210,10 @@ async function cut(scene: FleetScene, tell: Tell): Promise<string> {
   return `nothing moves; ${describeVisits(outcome)}`
 }
 
-/** Resolves to the milliseconds from `lostMs` until the DNS servers of `servers`, queried directly, all answer with `target`. */
+/**
+ * Returns the milliseconds from `lostMs` until the DNS servers of `servers`, queried directly, all return the address
+ * of `target`.
+ */
 async function measureDnsFailover(
   scene: FleetScene,
   { target, servers, lostMs }: Readonly<{ target: FleetCluster; servers: readonly FleetCluster[]; lostMs: number }>,
@@ -226,7 +229,7 @@ function assertWithin(ms: number, boundMs: number): void {
   if (ms > boundMs) throw notObserved(`It took ${ms} ms, and the limit is ${boundMs} ms.`)
 }
 
-/** Does something after which another cluster serves; the client must not notice. */
+/** Runs an action that moves traffic to the cluster `name`, and verifies that no request is lost. */
 async function moveTo(scene: FleetScene, name: string, tell: Tell, move: () => unknown): Promise<string> {
   const visits = await visit(scene)
   const startMs = performance.now()
@@ -245,7 +248,7 @@ async function command(cluster: FleetCluster, tell: Tell, ...args: readonly stri
   for (const line of (await cluster.kubectl(args)).trimEnd().split('\n')) tell(`  ${line}`)
 }
 
-/** Resolves when nothing comes back from the probes of a member. */
+/** Waits until a cluster reports another member's health as Unknown, because its probes get no response. */
 async function losesSight({ server, name }: FleetCluster, member: string): Promise<void> {
   const isSo = (object: unknown) =>
     listAt(object, 'status', 'members').some(

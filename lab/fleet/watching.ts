@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the steps of the story have in common: clients that watch, and what the clusters say. */
+/**
+ * Helpers shared by the fleet tests and demo: generate client traffic, apply objects, and wait for GlobalService
+ * status.
+ */
 import { fieldAt } from '../../src/lib/unchecked.ts'
 import type { Manifest } from '../cluster/api-client.ts'
 import { observed } from '../cluster/observe.ts'
@@ -14,9 +17,10 @@ export const PAGE_BY_NAME = `http://${HOSTNAME}/`
 export const PAGE_BY_BALANCER = `http://${BALANCER.address}/`
 export const GLOBAL_SERVICES = '/apis/fleet.metallb.io/v1alpha1/namespaces/default/globalservices'
 const EVERY_MS = 10
-/** For the ways that need seconds anyway. */
+/** Request interval for DNS and the balancer, whose failover takes seconds anyway. */
 const SELDOM_MS = 50
 
+/** Starts sending requests from the client to `url`, and resolves once responses arrive. */
 export async function visit(
   { client }: FleetScene,
   url = PAGE,
@@ -27,7 +31,7 @@ export async function visit(
   return visits
 }
 
-/** What the application on the nodes of a cluster answers. */
+/** Returns the substring that identifies a response from the application in the given cluster. */
 export function from(cluster: string): string {
   return `"node":"${cluster}-`
 }
@@ -44,7 +48,7 @@ export async function applyToAll(
   )
 }
 
-/** Resolves when all clusters say that clients reach this one. */
+/** Waits until the GlobalService's `status.traffic` equals `name` in all clusters. */
 export async function trafficIs(clusters: readonly FleetCluster[], name: string, service = 'demo-app'): Promise<void> {
   await Promise.all(
     clusters.map(async ({ server, name: observer }) => {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The three ways to an application in several clusters, by address, name and balancer: how to set them up, and where they lead. */
+/** Sets up and verifies the three paths to a multi-cluster application: anycast address, DNS hostname and balancer. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Manifest } from '../cluster/api-client.ts'
 import type { Program } from '../program.ts'
@@ -12,15 +12,15 @@ import type { FleetScene } from './scene.ts'
 import { applyToAll, from, PAGE, PAGE_BY_BALANCER, PAGE_BY_NAME, visit } from './watching.ts'
 
 const PATIENCE_MS = 30_000
-/** Between two questions that each start a program. */
+/** Polling is slow because each query spawns a process. */
 const PAUSE_MS = 100
-/** The `ttl` of the name, and the second in which it began. */
+/** The hostname's 1 s TTL, plus the partial second in which it started. */
 const CACHE_MS = 2000
 
 /**
- * Joins all clusters, and gives each the Services `demo-app` and `site`, a DNS server and a balancer. The GlobalServices of
- * the two Services are left to the caller. `args` are for the fleet controllers. Resolves to the client's resolver, which
- * the caller ends.
+ * Joins all clusters into a fleet and gives each the Services `demo-app` and `site`, a DNS server and a balancer. The
+ * caller creates the GlobalServices for the two Services. `args` are passed to the fleet controllers. Returns the
+ * client's resolver process, which the caller must stop.
  */
 export async function openWays(
   { clusters, client, directory }: FleetScene,
@@ -41,14 +41,14 @@ export async function openWays(
   return resolver
 }
 
-/** On a busy machine BFD may end a session, and no route may move for that reason. */
+/** Removes BFD from a BGPPeer, because on a busy machine BFD may drop a session and move routes unexpectedly. */
 function withoutBfd(object: Manifest): Manifest {
   if (object.kind !== 'BGPPeer') return object
   const { bfdProfile: _, ...spec } = Object(object['spec'])
   return { ...object, spec: { ...spec, holdTime: '6s' } }
 }
 
-/** Waits until `ask` returns one of these texts. `who` begins the sentence that says otherwise. */
+/** Waits until `query` returns one of the accepted strings. `messagePrefix` starts the timeout message. */
 async function answers(who: string, ask: () => Promise<string>, wanted: readonly string[]): Promise<void> {
   let seen = ''
   const probe = async () => {
@@ -58,7 +58,7 @@ async function answers(who: string, ask: () => Promise<string>, wanted: readonly
   await until(probe, () => `${who} '${seen}', not ${wanted.join(' or ')}`, PATIENCE_MS)
 }
 
-/** Waits until both routers send packets for the shared address to the nodes of these clusters, and to no others. */
+/** Waits until both routers forward the anycast address to exactly the nodes of the expected clusters. */
 export async function routersUse({ routers }: FleetScene, expected: readonly FleetCluster[]): Promise<void> {
   const wanted = expected.flatMap(({ plan }) => plan.nodes.map(({ address }) => address)).toSorted()
   for (const router of routers) {
@@ -67,7 +67,7 @@ export async function routersUse({ routers }: FleetScene, expected: readonly Fle
   }
 }
 
-/** Waits until the DNS server of each of the clusters `asked` answers with the address of one of those `expected`. */
+/** Waits until the DNS server of each queried cluster returns the address of one of the expected clusters. */
 export async function namesLeadTo(
   { client, clusters }: FleetScene,
   expected: readonly FleetCluster[],
@@ -80,16 +80,18 @@ export async function namesLeadTo(
   }
 }
 
-/** A client on each of the three ways. */
+/**
+ * Generates client traffic to the anycast address, the hostname and the balancer, and checks which cluster serves it.
+ */
 export class Visitors {
   readonly #ways: ReadonlyMap<string, Visits>
 
-  /** Use `start`. */
+  /** Wraps running traffic generators. Use `start` to create an instance. */
   constructor(ways: ReadonlyMap<string, Visits>) {
     this.#ways = ways
   }
 
-  /** Resolves when answers come by all ways. */
+  /** Starts traffic on all three paths and resolves once each gets responses. */
   static async start(scene: FleetScene): Promise<Visitors> {
     const ways = [PAGE, PAGE_BY_NAME, PAGE_BY_BALANCER].map(
       async (url) => [url, await visit(scene, url, PAUSE_MS)] as const,
@@ -97,7 +99,7 @@ export class Visitors {
     return new Visitors(new Map(await Promise.all(ways)))
   }
 
-  /** Waits until this cluster answers by each way, and resolvers have forgotten what they knew before. */
+  /** Waits until the cluster serves all three paths and older DNS records have expired from resolver caches. */
   async reach({ name }: FleetCluster): Promise<void> {
     const nowMs = performance.now()
     await Promise.all(
@@ -106,7 +108,10 @@ export class Visitors {
     await sleep(Math.max(0, nowMs + CACHE_MS - performance.now()))
   }
 
-  /** Throws NotObserved if a client reaches another cluster than these, or one that fails, during `work` and 10 visits after it. */
+  /**
+   * Runs `work` and waits for 10 more responses per path. Throws if any response in that time is an error or comes from
+   * another cluster.
+   */
   async stayWith(clusters: readonly FleetCluster[], work: () => Promise<unknown> = async () => {}): Promise<void> {
     const sinceMs = performance.now()
     await work()

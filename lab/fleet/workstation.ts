@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What somebody has who looks after several clusters: kubectl with a context for each of them, and our plugin. */
+/** Emulates an operator's workstation: a kubectl wrapper with the metallb plugin and one context per cluster. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ApiServer } from '../cluster/api-server.ts'
@@ -8,15 +8,16 @@ import { LAUNCHER } from '../cluster/program.ts'
 export type LookedAfter = Readonly<{
   name: string
   server: ApiServer
-  /** Where the fleet controller has its local socket. */
+  /** Directory that contains the fleet controller's admin socket. */
   runDirectory: string
 }>
 
 const BIN = join(import.meta.dirname, '../../bin')
 
 /**
- * Writes a kubectl into the directory, and returns its path. The contexts have the names of the clusters, and the first is the
- * current one. There are no kubelets, so `exec` runs `metallb` on this machine, with the socket of the fleet controller.
+ * Writes a kubectl wrapper script into the directory and returns its path. Contexts are named after the clusters, and
+ * the first is current. Without kubelets, `kubectl exec` is emulated by running `metallb` locally against the fleet
+ * controller's socket.
  */
 export function furnishWorkstation(directory: string, clusters: readonly LookedAfter[]): string {
   const [current] = clusters

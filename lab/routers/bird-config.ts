@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { BfdPlan, Family, NeighborPlan, RouterPlan } from './router.ts'
 
-/** What BIRD reads. Each neighbour is a protocol of its name; it takes any route and sends any. */
+/** Renders bird.conf with one BGP protocol per neighbor, importing and exporting all routes. */
 export function birdConfig({ asn, routerId, neighbors, extra = [] }: RouterPlan): string {
   return [
     'log stderr all;',
@@ -20,7 +20,7 @@ export function birdConfig({ asn, routerId, neighbors, extra = [] }: RouterPlan)
   ].join('\n')
 }
 
-/** The protocol of a neighbour, by its place in the plan. */
+/** Returns the BIRD protocol name for the neighbor at the given index. */
 export function birdName(index: number): string {
   return `n${index}`
 }
@@ -35,7 +35,7 @@ function neighborLines(neighbor: NeighborPlan, asn: number): string[] {
     `connect retry time ${connectRetryS}`,
     'error wait time 1, 2',
     'graceful restart on',
-    'allow bgp_local_pref on', // so that one which is sent to it by mistake is seen
+    'allow bgp_local_pref on', // Makes a LOCAL_PREF that is wrongly sent over eBGP visible.
     ...(password === undefined ? [] : [`password "${password}"`]),
     ...(multihop === undefined ? ['direct'] : [`multihop ${multihop}`]),
     ...(ttlSecurityHops === undefined ? [] : ['ttl security on']),

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What BIRD's birdc prints, as far as the lab looks at it. */
+/** Parses the birdc output and BIRD log lines that the tests need. */
 import { DOWN, type Family, type SeenRoute, type SeenSession } from './router.ts'
 
 type Attributes = ReadonlyMap<string, string>
 
-/** A line of a table: the prefix is left out where it is that of the line before. */
+/** Matches a route line. The prefix is omitted if it equals that of the previous route. */
 const ROUTE = /^(\S*)\s+\w+ \[(\w+) [^\]]*\](.*)$/
 
-/** Reads `show route all`; `peers` has the neighbour's address of each protocol. */
+/** Parses the output of `show route all`. `peers` maps protocol names to neighbor addresses. */
 export function birdRoutes(text: string, peers: ReadonlyMap<string, string>): SeenRoute[] {
   const routes: SeenRoute[] = []
   let prefix = ''
@@ -21,7 +21,7 @@ export function birdRoutes(text: string, peers: ReadonlyMap<string, string>): Se
   return routes
 }
 
-/** A route's line and those of its attributes. */
+/** Splits the output into blocks, each with a route line and its attribute lines. */
 function blocks(text: string): string[][] {
   const found: string[][] = []
   for (const line of text.split('\n')) {
@@ -51,7 +51,7 @@ function seenRoute(head: Pick<SeenRoute, 'prefix' | 'peer' | 'stale'>, attribute
   }
 }
 
-/** `(1, 2, 3) (4, 5, 6)` as `1:2:3` and `4:5:6`. */
+/** Converts `(1, 2, 3) (4, 5, 6)` to `1:2:3` and `4:5:6`. */
 function tuples(text = ''): string[] {
   return [...text.matchAll(/\(([^)]*)\)/g)].map(([, inner = '']) =>
     inner
@@ -61,7 +61,7 @@ function tuples(text = ''): string[] {
   )
 }
 
-/** What BIRD has logged of a protocol: how often its session came up, and all lines since then, without their beginning. */
+/** Returns how often a BIRD protocol's session was established, and the messages it has logged since the last time. */
 export function birdSaid(log: string, protocol: string): Readonly<{ ups: number; lines: readonly string[] }> {
   const mark = ` ${protocol}: `
   const all = log.split('\n').flatMap((line) => {
@@ -74,7 +74,10 @@ export function birdSaid(log: string, protocol: string): Readonly<{ ups: number;
 
 const UP = 'BGP session established'
 
-/** Reads `show protocols all NAME`; of End-of-RIB, and of other sessions before, only the log tells. */
+/**
+ * Parses the output of `show protocols all NAME`. End-of-RIB and the session count come from `logged`, because only the
+ * log has them.
+ */
 export function birdSession(text: string, logged: Readonly<{ ups: number; endOfRib: readonly Family[] }>): SeenSession {
   const [, state] = /^ {2}BGP state: +(.*)$/m.exec(text) ?? []
   if (state === undefined) return DOWN

@@ -7,7 +7,7 @@ import { birdRoutes, birdSaid, birdSession } from './bird-tables.ts'
 import { Processes } from './process.ts'
 import { DOWN, type Place, type Router, type RouterPlan, type SeenRoute, type SeenSession } from './router.ts'
 
-/** BIRD 2: one process, which is asked by its socket. */
+/** Runs BIRD 2 as a test router and queries it through its control socket. */
 export class Bird implements Router {
   readonly kind = 'bird'
   readonly name: string
@@ -28,14 +28,14 @@ export class Bird implements Router {
     await this.startWith(birdConfig(plan))
   }
 
-  /** Starts it with the text of its configuration file. */
+  /** Starts BIRD with the given content of bird.conf. */
   async startWith(configuration: string): Promise<void> {
     writeFileSync(this.#file, configuration)
     this.#processes.start('bird', ['bird', '-f', '-c', this.#file, '-s', this.#socket])
     await this.#processes.answering(() => this.command('show status'))
   }
 
-  /** Changes that file while it runs. */
+  /** Replaces bird.conf and reloads the running daemon. */
   async configure(configuration: string): Promise<void> {
     writeFileSync(this.#file, configuration)
     await this.command('configure')
@@ -60,7 +60,7 @@ export class Bird implements Router {
     if (name === null) return DOWN
     const { ups, lines } = birdSaid(this.log(), name)
     const ends = lines.filter((line) => line === 'Got END-OF-RIB').length
-    // It does not say of which family one is.
+    // BIRD does not log the address family of an End-of-RIB marker.
     const endOfRib = ends >= families.length ? families : []
     return birdSession(await this.command(`show protocols all ${name}`), { ups, endOfRib })
   }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { NeighborPlan, RouterPlan } from './router.ts'
 
-/** What ExaBGP reads. All that it hears goes to the program `script`, which may also tell it what to do. */
+/** Renders the ExaBGP configuration. Received messages are piped to `script`, which can also send commands back. */
 export function exabgpConfig({ asn, routerId, neighbors, extra = [] }: RouterPlan, script: string): string {
   return [
     `process tell { run /bin/sh ${script}; encoder json; }`,
@@ -23,7 +23,7 @@ function neighborLines(neighbor: NeighborPlan, own: Pick<RouterPlan, 'asn' | 'ro
     `local-address ${localAddress};`,
     `local-as ${localAs ?? own.asn};`,
     `peer-as ${remoteAs};`,
-    // Its listener takes the password of a neighbour that it does not dial from here.
+    // For a passive neighbor, ExaBGP's listener takes the password from this section.
     ...(isPassive ? ['passive true;', 'listen 179;'] : []),
     ...(port === undefined ? [] : [`connect ${port};`]),
     ...(holdS === undefined ? [] : [`hold-time ${holdS};`]),

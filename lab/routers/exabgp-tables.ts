@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What ExaBGP tells as JSON, one line for each message and change of state; it keeps no table, so this does. */
+/**
+ * Rebuilds routes and session state from ExaBGP's JSON events (one line per message or state change), because ExaBGP
+ * keeps no RIB.
+ */
 import type { Family, SeenRoute, SeenSession } from './router.ts'
 
 type Nlri = Readonly<{ nlri: string }>
@@ -25,11 +28,11 @@ type Line = Readonly<{
 
 export type Told = Readonly<{ routes: readonly SeenRoute[]; sessions: ReadonlyMap<string, SeenSession> }>
 
-/** What follows from all lines together. */
+/** Replays ExaBGP's JSON event lines and returns the resulting routes and sessions. */
 export function exabgpTold(text: string): Told {
   const routes = new Map<string, SeenRoute>()
   const sessions = new Map<string, SeenSession>()
-  // The last line may be half written.
+  // The last line may be incomplete.
   for (const line of text.split('\n').slice(0, -1)) {
     const { neighbor }: Line = JSON.parse(line)
     const peer = neighbor.address.peer
@@ -58,7 +61,7 @@ function take({ update, eor }: Message, peer: string, { routes, sessions }: Tabl
   }
   const gone = Object.values(update?.withdraw ?? {}).flat()
   for (const { nlri } of gone) routes.delete(`${peer} ${nlri}`)
-  // Of two next hops, one of them link-local, it tells one after the other.
+  // ExaBGP lists a prefix once per next hop if it has both a global and a link-local one.
   const announced = Object.values(update?.announce ?? {}).flatMap((byNextHop) =>
     Object.entries(byNextHop).flatMap(([nextHop, prefixes]) => prefixes.map(({ nlri }) => [nlri, nextHop] as const)),
   )

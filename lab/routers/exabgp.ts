@@ -10,7 +10,7 @@ import { exabgpTold } from './exabgp-tables.ts'
 import { Processes } from './process.ts'
 import { DOWN, type Place, type Router, type RouterPlan, type SeenRoute, type SeenSession } from './router.ts'
 
-/** It looks for settings in its environment. */
+/** ExaBGP reads these settings from its environment. */
 const SETTINGS = {
   'exabgp.daemon.user': 'root',
   'exabgp.daemon.drop': 'false',
@@ -19,7 +19,7 @@ const SETTINGS = {
   'exabgp.log.destination': 'stdout',
 }
 
-/** ExaBGP: it writes all that it hears into a file, and reads what to do from a pipe. */
+/** Runs ExaBGP as a test router. It writes received messages to a file and reads commands from a FIFO. */
 export class Exabgp implements Router {
   readonly kind = 'exabgp'
   readonly name: string
@@ -40,7 +40,7 @@ export class Exabgp implements Router {
     const [script, config] = ['tell.sh', 'exabgp.conf'].map((file) => join(this.#directory, file))
     writeFileSync(this.#told, '')
     await run(['mkfifo', this.#orders])
-    // The shell gives /dev/null to what runs in the background.
+    // Duplicate stdin, because the shell redirects a background job's stdin to /dev/null.
     writeFileSync(script ?? '', `exec 3<&0\ncat >>${this.#told} <&3 &\nexec cat <>${this.#orders}\n`)
     writeFileSync(config ?? '', exabgpConfig(plan, script ?? ''))
     const settings = Object.entries(SETTINGS).map(([name, value]) => `${name}=${value}`)
@@ -64,7 +64,7 @@ export class Exabgp implements Router {
     return exabgpTold(readText(this.#told) ?? '').sessions.get(address) ?? DOWN
   }
 
-  /** It answers nothing; what comes of it is in its log. */
+  /** Sends an ExaBGP API command. There is no response; the effect appears in the log. */
   async command(text: string): Promise<string> {
     await appendFile(this.#orders, `${text}\n`)
     return ''
@@ -74,7 +74,7 @@ export class Exabgp implements Router {
     await this.command(`neighbor ${address} announce route-refresh ipv4 unicast`)
   }
 
-  /** What it says of itself, and then what it has heard. */
+  /** Returns ExaBGP's log followed by its JSON events. */
   log(): string {
     return this.#processes.log('exabgp') + (readText(this.#told) ?? '')
   }

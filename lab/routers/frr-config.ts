@@ -3,7 +3,7 @@ import type { BfdPlan, Family, NeighborPlan, RouterPlan } from './router.ts'
 
 const FAMILIES: readonly Family[] = ['ipv4', 'ipv6']
 
-/** What bgpd reads. It takes any route and sends any, as its neighbours in the lab would have it. */
+/** Renders FRR's bgpd.conf, which accepts and advertises all routes without policies. */
 export function frrConfig({ asn, routerId, neighbors, extra = [] }: RouterPlan): string {
   return [
     'hostname router',
@@ -40,7 +40,7 @@ function neighborLines(neighbor: NeighborPlan): string[] {
   ]
 }
 
-/** What bfdd reads: a profile for each neighbour that has BFD. */
+/** Renders FRR's bfdd.conf, with one profile for each neighbor that uses BFD. */
 export function frrBfdConfig({ neighbors }: RouterPlan): string {
   const profiles = neighbors.flatMap(({ address, bfd }) =>
     bfd === undefined ? [] : [` profile ${profileOf(address)}`, ...bfdLines(bfd).map((line) => `  ${line}`), ' exit'],
@@ -48,7 +48,7 @@ export function frrBfdConfig({ neighbors }: RouterPlan): string {
   return ['log timestamp precision 3', 'debug bfd peer', 'bfd', ...profiles, 'exit', ''].join('\n')
 }
 
-/** The name of what FRR is told of BFD with a neighbour. */
+/** Returns the name of the FRR BFD profile for a neighbor. */
 export function profileOf(address: string): string {
   return `with-${address}`
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What FRR's vtysh prints as JSON, as far as the lab looks at it. */
+/** Parses the JSON output of FRR's vtysh that the tests need. */
 import { DOWN, type Family, type SeenRoute, type SeenSession } from './router.ts'
 
 type Path = Readonly<{
@@ -23,14 +23,14 @@ type Neighbor = Readonly<{
   gracefulRestartInfo?: { endOfRibRecv?: { ipv4Unicast?: boolean; ipv6Unicast?: boolean } }
 }>
 
-/** Communities that it shows by their names (RFC 1997, RFC 8326), of those that we may send. */
+/** Well-known communities that the speaker may send and that FRR displays by name (RFC 1997, RFC 8326). */
 const WELL_KNOWN: ReadonlyMap<string, string> = new Map([
   ['gracefulShutdown', '65535:0'],
   ['noExport', '65535:65281'],
   ['noAdvertise', '65535:65282'],
 ])
 
-/** Reads `show bgp FAMILY unicast json detail`. */
+/** Parses the output of `show bgp FAMILY unicast json detail`. */
 export function frrRoutes(text: string): SeenRoute[] {
   const { routes = {} }: Table = JSON.parse(text)
   return Object.entries(routes).flatMap(([prefix, entries]) =>
@@ -53,7 +53,7 @@ function seenRoute(prefix: string, path: Path): SeenRoute {
   }
 }
 
-/** Reads `show bgp neighbors ADDRESS json`. */
+/** Parses the output of `show bgp neighbors ADDRESS json`. */
 export function frrSession(text: string, address: string): SeenSession {
   const neighbors: Readonly<Record<string, Neighbor>> = JSON.parse(text)
   const neighbor = neighbors[address]

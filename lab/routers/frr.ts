@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * FRR: bgpd alone when only its table is looked at, with zebra when the host is to forward, and with bfdd for BFD.
- * zebra and bfdd insist on being their own user, so the folder belongs to that one.
+ * Runs FRR as a test router: bgpd alone to inspect its RIB, with zebra to forward packets, and with bfdd for BFD. zebra
+ * and bfdd always switch to the `frr` user, so that user owns the working directory.
  */
 import { chmodSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -23,7 +23,7 @@ export class Frr implements Router {
   readonly #processes: Processes
   readonly #beside: readonly Beside[]
 
-  /** `beside` bgpd; bfdd needs zebra, too. */
+  /** `extraDaemons` run in addition to bgpd. bfdd also requires zebra. */
   constructor(place: Place, beside: readonly Beside[] = []) {
     this.name = place.name
     this.host = place.host
@@ -38,7 +38,7 @@ export class Frr implements Router {
     await this.#startDaemons()
   }
 
-  /** Starts it with the text of its one configuration file, as Debian's service does. */
+  /** Starts FRR with the given content of the integrated frr.conf, as Debian's service does. */
   async startWith(configuration: string): Promise<void> {
     for (const file of ['bgpd.conf', 'bfdd.conf']) writeFileSync(join(this.#directory, file), '')
     writeFileSync(join(this.#directory, 'frr.conf'), configuration)
@@ -66,7 +66,7 @@ export class Frr implements Router {
       daemon('bfdd', '--bfdctl', path('bfdd.sock'))
       await this.#processes.answering(() => this.#vtysh('bfdd', 'show version'))
     }
-    // It may stay root here: whoever looks at its table alone needs no user of FRR's.
+    // -S keeps bgpd running as root, so that tests that only inspect its RIB do not need the `frr` user.
     daemon('bgpd', '-S', ...(this.#beside.includes('zebra') ? [] : ['-n', '-Z']))
     await this.#processes.answering(() => this.#vtysh('bgpd', 'show bgp summary json'))
   }
@@ -90,12 +90,12 @@ export class Frr implements Router {
     return frrSession(await this.command(`show bgp neighbors ${address} json`), address)
   }
 
-  /** Of bgpd; what configures it is several lines. */
+  /** Runs vtysh commands, one per line, against bgpd. */
   async command(text: string): Promise<string> {
     return await this.#vtysh('bgpd', ...text.split('\n'))
   }
 
-  /** Of one that runs beside it. */
+  /** Runs vtysh commands, one per line, against zebra or bfdd. */
   async ask(daemon: Beside, text: string): Promise<string> {
     return await this.#vtysh(daemon, ...text.split('\n'))
   }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { NeighborPlan, RouterPlan } from './router.ts'
 
-/** What gobgpd reads, as JSON, which is YAML. It helps neighbours over their restarts. */
+/** Renders the gobgpd configuration as JSON, which is valid YAML. Graceful restart helper mode is enabled. */
 export function gobgpConfig({ asn, routerId, neighbors }: RouterPlan): string {
   return JSON.stringify({
     global: { config: { as: asn, 'router-id': routerId } },

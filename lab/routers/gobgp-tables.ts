@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What GoBGP's client prints as JSON, as far as the lab looks at it. */
+/** Parses the JSON output of the GoBGP CLI that the tests need. */
 import type { Family, SeenRoute, SeenSession } from './router.ts'
 
-/** By its code (RFC 4271 §4.3 and others'), each with the fields that it has. */
+/** A path attribute. `type` is its type code (RFC 4271 §4.3 and extensions), which determines the other fields. */
 type Attribute = Readonly<{
   type: number
   value?: unknown
@@ -18,13 +18,13 @@ const ORIGINS = ['igp', 'egp', 'incomplete']
 const ORIGIN = 1
 const LOCAL_PREF = 5
 const LARGE_COMMUNITY = 32
-/** Of its state machine. */
+/** GoBGP's numeric code for the Established session state. */
 const ESTABLISHED = 6
 const STATES = ['unknown', 'idle', 'connect', 'active', 'opensent', 'openconfirm', 'established']
 
-/** Reads `gobgp neighbor ADDRESS adj-in -j`: what came from that neighbour. */
+/** Parses the output of `gobgp neighbor ADDRESS adj-in -j`, the routes received from that neighbor. */
 export function gobgpRoutes(text: string, peer: string): SeenRoute[] {
-  // Of an empty table it says so in words.
+  // GoBGP prints plain text instead of JSON for an empty table.
   if (!text.startsWith('{')) return []
   const table: Readonly<Record<string, readonly Path[]>> = JSON.parse(text)
   return Object.entries(table).flatMap(([prefix, paths]) => paths.map((path) => seenRoute(prefix, path, peer)))
@@ -60,7 +60,7 @@ type Neighbor = Readonly<{
   }>[]
 }>
 
-/** Reads `gobgp neighbor ADDRESS -j`. */
+/** Parses the output of `gobgp neighbor ADDRESS -j`. */
 export function gobgpSession(text: string): SeenSession {
   const { state, timers, afi_safis = [] }: Neighbor = JSON.parse(text)
   const isUp = state.session_state === ESTABLISHED

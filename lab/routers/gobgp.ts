@@ -7,7 +7,7 @@ import { gobgpRoutes, gobgpSession } from './gobgp-tables.ts'
 import { Processes } from './process.ts'
 import { DOWN, type Place, type Router, type RouterPlan, type SeenRoute, type SeenSession } from './router.ts'
 
-/** GoBGP: one process, which is asked on the host's own loopback; so there is one in a host. */
+/** Runs GoBGP as a test router. Its API uses a fixed loopback port, so each host can run only one instance. */
 export class Gobgp implements Router {
   readonly kind = 'gobgp'
   readonly name: string
@@ -43,7 +43,7 @@ export class Gobgp implements Router {
   async routes(): Promise<readonly SeenRoute[]> {
     const asked = (this.#plan?.neighbors ?? []).flatMap(({ address, families }) =>
       families.map(async (family) => {
-        // It fails where there is neither a session nor anything kept of one.
+        // The command fails if there is neither a session nor stale routes from one.
         const text = await this.command(`neighbor ${address} adj-in -a ${family} -j`).catch(() => '')
         return gobgpRoutes(text, address)
       }),

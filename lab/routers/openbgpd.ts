@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** OpenBGPD: its configuration, its processes, and what bgpctl prints as JSON. It leaves the kernel's routes alone. */
+/**
+ * Runs OpenBGPD as a test router: writes its configuration and parses bgpctl's JSON output. It does not install kernel
+ * routes.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Host } from '../host.ts'
@@ -14,7 +17,7 @@ import {
   type SeenSession,
 } from './router.ts'
 
-/** The home of its user, to which its processes confine themselves. The sandbox has a /run of its own. */
+/** Home directory of the OpenBGPD user, into which its processes chroot. The sandbox has a private /run. */
 const HOME = '/run/openbgpd'
 
 type Path = Readonly<{
@@ -72,7 +75,10 @@ export class Openbgpd implements Router {
     return rib.map(seenRoute)
   }
 
-  /** It does not say for which families End-of-RIB has come. The ports tell one session from the next. */
+  /**
+   * Returns the session with a neighbor. OpenBGPD does not report End-of-RIB, and successive sessions are distinguished
+   * by their TCP ports.
+   */
   async session(address: string): Promise<SeenSession> {
     const shown: { neighbors?: readonly Neighbor[] } = JSON.parse(await this.command(`-j show neighbor ${address}`))
     const [neighbor] = shown.neighbors ?? []
@@ -118,7 +124,7 @@ function neighborLines(neighbor: NeighborPlan): string[] {
   ]
 }
 
-/** It shows a missing MED as 0. */
+/** Converts a bgpctl path to a route. OpenBGPD reports a missing MED as 0. */
 function seenRoute(path: Path): SeenRoute {
   return {
     prefix: path.prefix,
@@ -134,7 +140,7 @@ function seenRoute(path: Path): SeenRoute {
   }
 }
 
-/** Also reads `1.2`, which is 65,538 (RFC 5396). */
+/** Parses an AS number in asplain or asdot notation, where `1.2` is 65,538 (RFC 5396). */
 function asnOf(text: string): number {
   return text.split('.').reduce((high, low) => high * 65_536 + Number(low), 0)
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The processes of one router: started in its host, with their logs in its folder, and ended by their ids. */
+/** Manages the daemons of one test router: starts them in its host, logs to its directory, and stops them by PID. */
 import { join } from 'node:path'
 import { Program } from '../program.ts'
 import { readText } from '../read-text.ts'
 import { until } from '../wait.ts'
 import type { Place } from './router.ts'
 
-/** Some are written in Python, and the machine may be busy. */
+/** Allows for routers written in Python and for a busy machine. */
 const READY_MS = 20_000
 
 export class Processes {
@@ -18,7 +18,7 @@ export class Processes {
     this.#place = place
   }
 
-  /** Starts one beside those that run. Its log is a new one. */
+  /** Starts an additional daemon with a new log file. */
   start(name: string, command: readonly string[]): Program {
     if (this.#running.length === 0) this.#starts++
     const { host, directory } = this.#place
@@ -27,7 +27,7 @@ export class Processes {
     return program
   }
 
-  /** Resolves when `probe` has an answer that is not an error. */
+  /** Waits until `probe` resolves without an error. */
   async answering(probe: () => Promise<unknown>): Promise<void> {
     const isSo = async (): Promise<true | undefined> =>
       await probe().then(
@@ -41,17 +41,17 @@ export class Processes {
     for (const program of this.#running) program.signal(signal)
   }
 
-  /** The last one started is the first to end: it may have to say goodbye through the others. */
+  /** Stops the daemons in reverse start order, because a later one may need the earlier ones to shut down cleanly. */
   async stop(signal: NodeJS.Signals): Promise<void> {
     for (const program of this.#running.toReversed()) {
       program.signal(signal)
-      program.signal('SIGCONT') // one that is stopped hears nothing else
+      program.signal('SIGCONT') // A stopped process handles the signal only after SIGCONT.
       await program.ended()
     }
     this.#running = []
   }
 
-  /** What the one of this name has logged since its last start. */
+  /** Returns the log of the named daemon since its last start. */
   log(name: string): string {
     return readText(join(this.#place.directory, `${this.#logName(name)}.log`)) ?? ''
   }

@@ -1,58 +1,58 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A BGP router that is not ours, in a host of the lab: FRR, BIRD, GoBGP, ExaBGP or OpenBGPD behind one interface, so
- * that a test can ask all of them the same. What a router says is what it prints itself.
+ * Common interface for the third-party BGP routers used in interoperability tests: FRR, BIRD, GoBGP, ExaBGP and
+ * OpenBGPD. All state is read from the router's output.
  */
 import type { Host } from '../host.ts'
 
 export type Family = 'ipv4' | 'ipv6'
 export type Kind = 'frr' | 'bird' | 'gobgp' | 'exabgp' | 'openbgpd'
 
-/** A neighbour as a router is told of it. Absent: the router's own default. */
+/** Configuration of one BGP neighbor on a test router. Absent fields use the router's defaults. */
 export type NeighborPlan = Readonly<{
   address: string
   localAddress: string
   remoteAs: number
-  /** Of this session; the router's own by default. */
+  /** Local AS number for this session. Defaults to the router's AS number. */
   localAs?: number
   families: readonly Family[]
   password?: string
-  /** At most so many hops away, checked by the hop limit (GTSM). */
+  /** Maximum number of hops to the neighbor, enforced with GTSM (RFC 5082). */
   ttlSecurityHops?: number
-  /** Not on our link: so many hops at most. */
+  /** Maximum number of hops to a neighbor that is not directly connected. */
   multihop?: number
-  /** It waits to be dialled; ExaBGP always dials unless it is told so. */
+  /** Whether the router waits for the neighbor to connect. This is the default only for ExaBGP. */
   isPassive?: boolean
   port?: number
   holdS?: number
   connectRetryS?: number
-  /** IPv4 with an IPv6 next hop (RFC 8950). */
+  /** Whether IPv4 routes may have an IPv6 next hop (RFC 8950). */
   hasExtendedNextHop?: boolean
-  /** BFD with it; FRR and BIRD alone. */
+  /** BFD settings for this neighbor. Supported only by FRR and BIRD. */
   bfd?: BfdPlan
 }>
 
-/** Intervals in both directions. */
+/** BFD settings of a test router. The interval applies to both transmit and receive. */
 export type BfdPlan = Readonly<{
   intervalMs: number
   multiplier: number
   isPassive?: boolean
-  /** Echoes in both directions at this interval; FRR alone. */
+  /** Echo transmit and receive interval. Supported only by FRR. */
   echoMs?: number
-  /** Over several hops; FRR alone. */
+  /** Minimum TTL for multihop BFD. Supported only by FRR. */
   minimumTtl?: number
 }>
 
 export type RouterPlan = Readonly<{
   asn: number
-  /** An IPv4 address. */
+  /** BGP identifier, as an IPv4 address. */
   routerId: string
   neighbors: readonly NeighborPlan[]
-  /** Lines in the router's own language, where a neighbour's stand (FRR: below `router bgp`; others: at the end). */
+  /** Additional raw configuration lines: inside `router bgp` for FRR, and at the end of the file for other routers. */
   extra?: readonly string[]
 }>
 
-/** A path as the router shows it. Null: it shows none. */
+/** A BGP path as reported by a test router. Null means that the attribute is not reported. */
 export type SeenRoute = Readonly<{
   prefix: string
   nextHops: readonly string[]
@@ -60,52 +60,54 @@ export type SeenRoute = Readonly<{
   origin: string
   med: number | null
   localPref: number | null
-  /** `a:b` and `a:b:c`. */
+  /** Standard communities as `a:b`. Large communities use `a:b:c`. */
   communities: readonly string[]
   largeCommunities: readonly string[]
-  /** Address of the neighbour that it came from. */
+  /** Address of the neighbor from which the path was received. */
   peer: string
-  /** Kept while the neighbour restarts (RFC 4724), as FRR and GoBGP tell. */
+  /**
+   * Whether the path is retained during a graceful restart of the neighbor (RFC 4724), as reported by FRR and GoBGP.
+   */
   stale: boolean
 }>
 
 export type SeenSession = Readonly<{
   isUp: boolean
-  /** As the router says it. */
+  /** Session state in the router's terminology. */
   state: string
-  /** Changes whenever the session comes up anew; empty while it is not up. */
+  /** Opaque value that changes each time the session is established. Empty while the session is down. */
   upSince: string
-  /** Families whose End-of-RIB has come in this session. */
+  /** Address families for which End-of-RIB was received in this session. */
   endOfRib: readonly Family[]
-  /** UPDATEs, or routes in them, that it has received of this neighbour; some count them over all sessions. */
+  /** Number of UPDATE messages or routes received from the neighbor. Some routers accumulate it across sessions. */
   updates: number
 }>
 
 export const DOWN: SeenSession = { isUp: false, state: 'none', upSince: '', endOfRib: [], updates: 0 }
 
-/** Where a router runs, and where its files are: a folder of its own, which other users may enter. */
+/** Host on which a test router runs, and its working directory, which must be accessible to other users. */
 export type Place = Readonly<{ host: Host; directory: string; name: string }>
 
 export interface Router {
   readonly kind: Kind
   readonly name: string
   readonly host: Host
-  /** Resolves when it answers questions. After `stop` it may be started again. */
+  /** Starts the router and resolves once it accepts commands. It can be started again after `stop`. */
   start(plan: RouterPlan): Promise<void>
-  /** Resolves when its processes are gone. */
+  /** Stops the router and resolves once all its processes have exited. */
   stop(signal?: NodeJS.Signals): Promise<void>
-  /** To all its processes, such as SIGSTOP. */
+  /** Sends a signal, such as SIGSTOP, to all processes of the router. */
   signal(signal: NodeJS.Signals): void
-  /** All paths that it has received, of both families. */
+  /** Returns all received IPv4 and IPv6 paths. */
   routes(): Promise<readonly SeenRoute[]>
-  /** The session with the neighbour of this address. */
+  /** Returns the state of the session with the neighbor at this address. */
   session(address: string): Promise<SeenSession>
-  /** A command in the router's own language; resolves to what it prints. */
+  /** Runs a command in the router's CLI and returns its output. */
   command(text: string): Promise<string>
-  /** Asks the neighbour for its routes once more (RFC 2918); GoBGP only looks at what it has. */
+  /** Sends a ROUTE-REFRESH to the neighbor (RFC 2918). GoBGP only re-evaluates its stored routes. */
   refresh(address: string): Promise<void>
-  /** What it has logged since its last start. */
+  /** Returns the router's log since its last start. */
   log(): string
-  /** For somebody who has to look at it. */
+  /** Returns the state and log tail of the router's processes, for error messages. */
   describe(): string
 }

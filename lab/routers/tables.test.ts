@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the four routers print of one route, as they have printed it, and what the lab reads there. */
+/** Tests the output parsers against captured FRR, BIRD, GoBGP and ExaBGP output for the same route. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { birdRoutes, birdSaid, birdSession } from './bird-tables.ts'
@@ -63,12 +63,12 @@ const line = (text: string): string => `2026-11-21 20:17:08.655 <TRACE> n0: ${te
 const gobgp = (sessionState: number): string =>
   `{"state":{"session_state":${sessionState},"messages":{"received":{"update":3}}},"timers":{"state":{"uptime":{"seconds":1795292174}}},"afi_safis":[{"config":{"family":{"afi":2,"safi":1}},"mp_graceful_restart":{"state":{"end_of_rib_received":true}}}]}`
 
-test('FRR: a path with all attributes, and those that it calls by names', () => {
+test('parseFrrRoutes parses all path attributes, including well-known community names', () => {
   assert.deepEqual(frrRoutes(FRR), [{ ...SEEN, stale: true }])
-  assert.deepEqual(frrRoutes('{}'), [], 'bgpd that has no table yet')
+  assert.deepEqual(frrRoutes('{}'), [], 'bgpd without a table has no routes')
 })
 
-test('BIRD: two paths of one prefix, and no others than those of neighbours', () => {
+test('parseBirdRoutes parses two paths for one prefix and ignores protocols that are not neighbors', () => {
   const both = birdRoutes(
     BIRD,
     new Map([
@@ -81,20 +81,20 @@ test('BIRD: two paths of one prefix, and no others than those of neighbours', ()
   assert.deepEqual(birdRoutes(BIRD, new Map()), [])
 })
 
-test('GoBGP: a path with all attributes, and words where the table is empty', () => {
+test('parseGobgpRoutes parses all path attributes and the plain-text output for an empty table', () => {
   assert.deepEqual(gobgpRoutes(GOBGP, PEER), [SEEN])
   assert.deepEqual(gobgpRoutes('Network not in table\n', PEER), [])
 })
 
-test('ExaBGP: the table that follows from what it tells', () => {
+test('replayExabgpEvents rebuilds the routing table from update, withdraw and state events', () => {
   const two = { ...SEEN, nextHops: ['fd00::2', 'fe80::2'] }
   assert.deepEqual(exabgpTold(state('up') + UPDATE).routes, [two])
   assert.deepEqual(exabgpTold(state('up') + UPDATE + WITHDRAW).routes, [])
   assert.deepEqual(exabgpTold(state('up') + UPDATE + state('down')).routes, [])
-  assert.deepEqual(exabgpTold(state('up') + UPDATE.slice(0, -9)).routes, [], 'the last line is half written')
+  assert.deepEqual(exabgpTold(state('up') + UPDATE.slice(0, -9)).routes, [], 'an incomplete last line is ignored')
 })
 
-test('sessions: up with End-of-RIB, up anew, and none', () => {
+test('the router output parsers report established, re-established and missing sessions with End-of-RIB', () => {
   const told = exabgpTold(state('up') + state('down') + state('up') + UPDATE + END).sessions.get(PEER)
   assert.deepEqual(told, { isUp: true, state: 'up', upSince: 'session 2', endOfRib: ['ipv6'], updates: 2 })
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A node: containerd, kubelet and kube-proxy as they run on a machine, in the network namespace of a lab host. They are
- * put there by nsenter, because `ip netns exec` lays a new /sys over the control groups.
+ * Runs a Kubernetes node (containerd, kubelet and kube-proxy) in the network namespace of a test host. It uses nsenter,
+ * because `ip netns exec` remounts /sys and hides the cgroups.
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,14 +13,14 @@ import { notObserved, until } from '../wait.ts'
 import { processesOf } from './machine.ts'
 import { containerdConfig, kubeletConfig, type NodePlan, networkConfig } from './node-config.ts'
 
-/** Where the programs are, and the kubeconfigs that they are given. */
+/** Directory of the Kubernetes binaries, and the kubeconfig paths for kubelet and kube-proxy. */
 export type NodeTools = Readonly<{ components: string; kubeletConfig: string; proxyConfig: string }>
 
 export type ProxyMode = 'nftables' | 'iptables'
 
 const START_MS = 30_000
 const KILLED_MS = 10_000
-/** kube-proxy would set these for the whole machine. */
+/** Conntrack settings that kube-proxy must leave unchanged, because they would affect the whole machine. */
 const LEAVE_CONNTRACK = ['max-per-core', 'min', 'tcp-timeout-established', 'tcp-timeout-close-wait']
 
 export class ClusterNode {
@@ -42,7 +42,7 @@ export class ClusterNode {
     return this.plan.name
   }
 
-  /** Starts containerd and loads the images; resolves when both is done. */
+  /** Starts containerd and loads the given image archives. */
   async startContainers(archives: readonly string[]): Promise<void> {
     writeFileSync(this.#file('containerd.toml'), containerdConfig(this.plan))
     writeFileSync(this.#file('cni/10-pods.conflist'), networkConfig(this.plan))
@@ -56,17 +56,17 @@ export class ClusterNode {
     for (const archive of archives) await this.load(archive)
   }
 
-  /** Loads the image in this archive. */
+  /** Imports an image archive into containerd. */
   async load(archive: string): Promise<void> {
     await this.ctr('images', 'import', '--snapshotter', this.plan.snapshotter, archive)
   }
 
-  /** Runs the command line of containerd, for the images and containers of Kubernetes. */
+  /** Runs `ctr` against this node's containerd, in the `k8s.io` namespace. */
   async ctr(...args: readonly string[]): Promise<string> {
     return await run(['ctr', '--address', this.#file('containerd.sock'), '--namespace', 'k8s.io', ...args])
   }
 
-  /** Starts kubelet and kube-proxy; the API server then learns of the node. */
+  /** Starts kubelet and kube-proxy. The kubelet then registers the Node. */
   startKubelet(): void {
     const { name, host, plan } = this
     const { components, kubeletConfig: kubeletAccess } = this.#tools
@@ -83,7 +83,7 @@ export class ClusterNode {
     this.#startProxy()
   }
 
-  /** Starts kube-proxy again, in another mode. It takes the rules of the mode before away. */
+  /** Restarts kube-proxy in another mode. It removes the rules of the previous mode. */
   async switchProxy(mode: ProxyMode): Promise<void> {
     this.#proxyMode = mode
     await this.#proxy?.end('SIGTERM')
@@ -103,7 +103,7 @@ export class ClusterNode {
     ])
   }
 
-  /** As when its plug is pulled: the cable is dead, and no process gets to say anything, those of Pods included. */
+  /** Simulates a power failure: takes the link down and kills all processes, including those of Pods. */
   async powerOff(): Promise<void> {
     await run(['ip', 'link', 'set', this.name, 'down'])
     const ofPods = processesOf(this.plan.cgroup)
@@ -117,7 +117,7 @@ export class ClusterNode {
     )
   }
 
-  /** Boots after `powerOff`: the images are still there, and no rule of nftables and no connection is. */
+  /** Simulates a boot after `powerOff`. Images are kept, while nftables rules and conntrack entries are flushed. */
   async powerOn(): Promise<void> {
     this.#running = []
     await this.host.run(['nft', 'flush', 'ruleset'])
@@ -126,7 +126,7 @@ export class ClusterNode {
     const log = this.#file('containerd.log')
     rmSync(log)
     await this.startContainers([])
-    // containerd answers before it has looked at the old containers, and a kubelet that comes then gives up.
+    // containerd responds before it has recovered the old containers, and a kubelet that starts in that window exits.
     await until(
       () => readText(log)?.includes('Start streaming server') || undefined,
       () => this.describe(),
@@ -135,7 +135,7 @@ export class ClusterNode {
     this.startKubelet()
   }
 
-  /** For somebody who has to look at it. */
+  /** Returns the log tails of the node's processes, for error messages. */
   describe(): string {
     return this.#running.map((child) => child.lastWords()).join('\n')
   }
@@ -156,6 +156,6 @@ function killQuietly(pid: number): void {
   try {
     process.kill(pid, 'SIGKILL')
   } catch {
-    // It has ended meanwhile.
+    // The process has already exited.
   }
 }

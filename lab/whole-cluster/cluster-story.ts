@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The story of `make cluster-demo`: what an administrator does, what breaks, and what the client sees of it. */
+/** Steps of `make cluster-demo`: administrator actions and failures on a real cluster, verified from a client. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Fault } from '../../src/lib/fault.ts'
 import { fieldAt } from '../cluster/field.ts'
@@ -24,7 +24,7 @@ import {
 import { describe, findUnexplainedFailures, type Visits } from './visitor.ts'
 import { isReady } from './whole-cluster.ts'
 
-/** The first steps, after which all nodes and Services are still there. */
+/** Initial demo steps, which leave all nodes and Services in place. */
 export const HARMLESS_STEPS: readonly Step<Scene>[] = [
   { name: 'the project is installed', play: installAll },
   { name: 'a Service gets an address', play: serveWeb },
@@ -43,7 +43,7 @@ export const CLUSTER_STORY: readonly Step<Scene>[] = [
 
 const ADDRESS = '192.168.1.240'
 const LATE_ADDRESS = '192.168.1.241'
-/** So long the client watches after the last change, to see that nothing more happens. */
+/** Time for which the client keeps sending requests after a change, to verify that the state is stable. */
 const QUIET_MS = 2000
 
 async function installAll(scene: Scene, tell: Tell): Promise<string> {
@@ -58,7 +58,7 @@ async function installAll(scene: Scene, tell: Tell): Promise<string> {
 
 async function serveWeb(scene: Scene, tell: Tell): Promise<string> {
   const mark = scene.neighbors.mark()
-  // A controller is ready when it serves webhooks; the API server may take a moment to find that out.
+  // A ready controller serves webhooks, but the API server may need a moment to discover its endpoint.
   await untilAccepted(() => applyFile(scene, 'pool.yaml'))
   tell('kubectl apply: pool first-pool (192.168.1.240-192.168.1.250) and its L2Advertisement')
   await applyFile(scene, 'web.yaml')
@@ -122,7 +122,10 @@ async function deleteLeader(scene: Scene, tell: Tell): Promise<string> {
   return `led on after ${tookMs} ms, and no visit failed`
 }
 
-/** The address moves to another node and back. Connection forwarding is off, so only new connections are guaranteed to succeed. */
+/**
+ * Deletes the announcing speaker, so that the address moves to another node and back. Connection forwarding is off, so
+ * only new connections are guaranteed to succeed.
+ */
 async function deleteSpeaker(scene: Scene, tell: Tell): Promise<string> {
   const [mark, owner] = [scene.visitor.mark(), await answererOf(scene, ADDRESS)]
   const first = await speakerOn(scene, owner, () => true)
@@ -197,12 +200,15 @@ function nameOf(pod: unknown): unknown {
   return fieldAt(pod, 'metadata', 'name')
 }
 
-/** The nodes that answer for the addresses of the story. */
+/** Returns the nodes that reply to ARP for the two demo addresses. */
 async function ownersOf(scene: Scene): Promise<Set<string>> {
   return new Set([await answererOf(scene, ADDRESS), await answererOf(scene, LATE_ADDRESS)])
 }
 
-/** Resolves with the first while in which no visit failed: what Kubernetes knows reaches kube-proxy a little later. */
+/**
+ * Returns the statistics of the first period without failed requests. kube-proxy learns of a NotReady node with some
+ * delay.
+ */
 async function untilServed({ visitor }: Scene): Promise<Visits> {
   return await until(
     async () => {
@@ -216,7 +222,7 @@ async function untilServed({ visitor }: Scene): Promise<Visits> {
   )
 }
 
-/** Lets the client go on for a while after all that was done. */
+/** Lets the client keep sending requests for a short period, and throws if none succeeds. */
 async function untilQuiet(scene: Scene): Promise<void> {
   const mark = scene.visitor.mark()
   await sleep(QUIET_MS)

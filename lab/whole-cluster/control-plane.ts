@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The machine that runs no Pods: etcd, API server, controller-manager and scheduler, in the switch's own namespace. */
+/**
+ * Runs the e2e control plane (etcd, API server, controller-manager and scheduler) in the switch's network namespace,
+ * without Pods.
+ */
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { type ApiServer, startApiServer } from '../cluster/api-server.ts'
@@ -9,18 +12,21 @@ import { newToken, type User, writeKubeconfig } from '../cluster/credentials.ts'
 
 export type ControlPlane = Readonly<{
   server: ApiServer
-  /** Where all programs of the cluster are. */
+  /** Directory of the Kubernetes binaries. */
   components: string
-  /** Makes the kubeconfig of a user that was named at the start. */
+  /** Writes a kubeconfig for a user that the control plane was started with, and returns its path. */
   kubeconfigOf(userName: string): string
 }>
 
 const SCHEDULER = 'system:kube-scheduler'
 export const PROXY = 'system:kube-proxy'
-/** After this long without a sign of life, a Node is NotReady; Kubernetes' own 50 s would only make the demo longer. */
+/**
+ * Time without a heartbeat after which a Node becomes NotReady. The Kubernetes default of 50 s would only slow the demo
+ * down.
+ */
 const GRACE_SECONDS = 12
 
-/** Starts everything on `address`; resolves when the API server is ready. */
+/** Starts the control plane on `address` and resolves once the API server is ready. */
 export async function startControlPlane(
   directory: string,
   address: string,
@@ -51,14 +57,14 @@ export async function startControlPlane(
   return { server, components, kubeconfigOf }
 }
 
-/** What the Node authorizer knows a kubelet by. */
+/** Returns the user name by which the Node authorizer identifies a kubelet. */
 export function nodeUser(name: string): string {
   return `system:node:${name}`
 }
 
 /**
- * Unlike the tests' API server this one has real Pods, whose service accounts get real tokens. Webhooks are called at
- * the Pods' own addresses: no kube-proxy runs here.
+ * Unlike the API server of the integration tests, this one serves real Pods, whose service accounts get real tokens.
+ * Webhooks are called at Pod IPs, because the control plane has no kube-proxy.
  */
 const API_FLAGS = {
   'authorization-mode': 'Node,RBAC',

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `make cluster-demo`: our images on a real cluster, and a client that sees them work. Exit code 0 only if it did. */
+/**
+ * Entry point of `make cluster-demo`: runs the container images on a real cluster and verifies them from a client.
+ * Exits with 0 only if every step passes.
+ */
 import { basename } from 'node:path'
 import { parseArgs } from 'node:util'
 import { reasonOf } from '../../src/lib/fault.ts'
@@ -21,7 +24,9 @@ function readOptions(): Readonly<{ keep: boolean }> {
   return parseArgs({ options: { keep: { type: 'boolean', default: false } } }).values
 }
 
-/** What is left when the sandbox has ended are control groups, and those of runs that were killed. */
+/**
+ * Checks for root and arranges cgroup cleanup. Cgroups outlive the sandbox, so those of killed runs are removed too.
+ */
 function prepare(): string | undefined {
   if (process.getuid?.() !== 0) {
     return 'A cluster with kubelets needs root: control groups and mounts are not for ordinary users.'
@@ -46,7 +51,7 @@ async function perform(directory: string, { keep }: Readonly<{ keep: boolean }>)
   return ok ? 0 : 1
 }
 
-/** What an administrator would look at first. */
+/** Prints nodes, Pods, Services, events and component logs after a failed step. */
 async function explain(scene: Scene, tell: Tell): Promise<void> {
   const questions = [
     ['get', 'nodes,pods,services', '-A', '-o', 'wide'],
@@ -60,7 +65,7 @@ async function explain(scene: Scene, tell: Tell): Promise<void> {
   }
 }
 
-/** Leaves everything running; ends with the sandbox. */
+/** Prints instructions for exploring the cluster and blocks until the sandbox is stopped. */
 async function stay({ directory, server, visitor }: Scene, ok: boolean): Promise<never> {
   visitor.stop()
   reportOutcome(ok ? 0 : 1)

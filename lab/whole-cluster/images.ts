@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The images of the cluster: ours as `make image` left them, and two of the lab's own, each one static program. */
+/**
+ * Provides the container images for the e2e cluster: the project's images from `make image`, and test images that each
+ * contain one static binary.
+ */
 import { existsSync, mkdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { Fault } from '../../src/lib/fault.ts'
@@ -14,10 +17,13 @@ export const WEB = 'localhost/metallb-lab/web:1'
 
 const BUILT = join(import.meta.dirname, '../../build/image')
 
-/** Which of ours: as they are installed, or those with programs to look around. */
+/** Suffix of the project's images: empty for the release images, or `-debug` for those with troubleshooting tools. */
 export type ImageKind = '' | '-debug'
 
-/** Archives of all images that a node needs; throws ImageFault where ours are not there. */
+/**
+ * Builds the pause and web images and returns the archives of all images that a node needs. Throws if the project's
+ * images are not built.
+ */
 export async function imageArchives(directory: string, kind: ImageKind): Promise<string[]> {
   const ours = Object.keys(PROGRAMS).map((name) => join(BUILT, `${name}${kind}.tar`))
   const missing = ours.find((file) => !existsSync(file))
@@ -25,17 +31,17 @@ export async function imageArchives(directory: string, kind: ImageKind): Promise
   return [await buildImage(directory, PAUSE), await buildImage(directory, WEB), ...ours]
 }
 
-/** The web server of the demo in place of nginx, which no sandbox can fetch. */
+/** Builds the demo web server under the given tag as a substitute for nginx, which cannot be pulled in the sandbox. */
 export async function nginxImage(directory: string, tag: string): Promise<string> {
   return await buildImage(directory, tag, ['-DPORT=80', join(import.meta.dirname, 'web.c')])
 }
 
-/** The server for connections that stay open. */
+/** Builds the image of the echo server that is used to test long-lived connections. */
 export async function echoImage(directory: string): Promise<string> {
   return await buildImage(directory, 'localhost/metallb-lab/echo:1')
 }
 
-/** Builds the image of a C program from nothing; without `source`, of the one beside this file. */
+/** Builds a scratch image from a C program. `source` defaults to the C file named after the image in this directory. */
 async function buildImage(directory: string, tag: string, source?: readonly string[]): Promise<string> {
   const name = nameOf(tag)
   const files = join(directory, `image-${name}`)
@@ -49,7 +55,7 @@ function nameOf(tag: string): string {
   return tag.split('/').at(-1)?.split(':')[0] ?? ''
 }
 
-/** Makes an image of a folder. Returns its archive, which is beside the folder. */
+/** Packs a directory into an OCI image and returns the path of the archive, which is created next to the directory. */
 export function packImage(files: string, tag: string, entrypoint: string): string {
   const [directory, name] = [dirname(files), nameOf(tag)]
   const archive = join(directory, `${name}.tar`)

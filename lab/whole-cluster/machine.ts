@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a run shares with the machine. Processes, mounts and network namespaces end with the sandbox (sandbox.ts), but
- * control groups do not, and a kubelet writes into folders and kernel settings of the machine: both are kept apart here.
+ * Isolates the e2e cluster from the machine that it runs on. Processes, mounts and network namespaces end with the
+ * sandbox, but cgroups do not, and kubelets write to the machine's directories and sysctls.
  */
 import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,7 +11,10 @@ import { isAlive, RUN_PREFIX } from '../run-directory.ts'
 
 const CGROUPS = '/sys/fs/cgroup'
 
-/** What kubelets want these to be. They find it, and the machine keeps what it has. */
+/**
+ * Sysctl values that the kubelet requires. They are faked with bind mounts, so that the machine's values stay
+ * unchanged.
+ */
 const SETTINGS: Readonly<Record<string, number>> = {
   'vm/overcommit_memory': 1,
   'vm/panic_on_oom': 0,
@@ -21,7 +24,7 @@ const SETTINGS: Readonly<Record<string, number>> = {
   'kernel/keys/root_maxbytes': 25_000_000,
 }
 
-/** Lays folders of the sandbox's own over those of the machine that kubelets and network plugins write into. */
+/** Mounts private copies over the directories and sysctls that kubelets and CNI plugins write to. */
 export async function shieldMachine(directory: string): Promise<void> {
   for (const folder of ['/var/lib', '/var/log']) await run(['mount', '-t', 'tmpfs', 'lab', folder])
   const settings = join(directory, 'settings')
@@ -33,7 +36,7 @@ export async function shieldMachine(directory: string): Promise<void> {
   }
 }
 
-/** Makes the control group of a node in every hierarchy, and gives its name as kubelets want it. */
+/** Creates a node's cgroup in every hierarchy and returns its path for the kubelet's `cgroupRoot`. */
 export function createCgroup(runId: string, node: string): string {
   for (const hierarchy of hierarchies()) {
     const folder = join(hierarchy, runId)
@@ -45,7 +48,7 @@ export function createCgroup(runId: string, node: string): string {
   return `/${runId}/${node}`
 }
 
-/** Process ids of all in a control group and those below it, as this process sees them. */
+/** Returns the PIDs in a cgroup and its descendants, as seen from this PID namespace. */
 export function processesOf(cgroup: string): number[] {
   const hierarchy = hierarchies().find((folder) => folder.endsWith('/pids')) ?? CGROUPS
   return foldersBelow(join(hierarchy, cgroup)).flatMap((folder) =>
@@ -53,7 +56,9 @@ export function processesOf(cgroup: string): number[] {
   )
 }
 
-/** Removes the control groups of runs whose process is gone, and of `ended`. They are empty: their processes are dead. */
+/**
+ * Removes the cgroups of runs whose process has exited, and those of `finishedRunId`. They no longer contain processes.
+ */
 export function removeCgroups(ended?: string): void {
   for (const hierarchy of hierarchies()) {
     const runs = readdirSync(hierarchy).filter((name) => name.startsWith(RUN_PREFIX))
@@ -64,8 +69,8 @@ export function removeCgroups(ended?: string): void {
 }
 
 /**
- * Version 1 has a folder per controller, and beside them one of version 2 perhaps; where there is none of them, the root
- * is version 2's one hierarchy.
+ * Returns the cgroup hierarchies. cgroup v1 has one per controller, possibly plus a `unified` v2 hierarchy. On pure
+ * cgroup v2, the root is the only one.
  */
 function hierarchies(): string[] {
   const folders = readdirSync(CGROUPS).map((name) => join(CGROUPS, name))
@@ -75,7 +80,7 @@ function hierarchies(): string[] {
     : [CGROUPS]
 }
 
-/** A new group of the cpuset controller has no processor and no memory until it is told. */
+/** Copies the parent's cpuset, because a new cpuset cgroup has no CPUs or memory nodes. */
 function inheritCpus(parent: string, folder: string): void {
   for (const key of ['cpuset.cpus', 'cpuset.mems']) {
     const value = readText(join(parent, key))?.trim()
@@ -83,13 +88,13 @@ function inheritCpus(parent: string, folder: string): void {
   }
 }
 
-/** The folder and all below it, outer ones first. */
+/** Returns a directory and all its descendants, parents first. */
 function foldersBelow(folder: string): string[] {
   try {
     const inner = readdirSync(folder, { withFileTypes: true }).filter((entry) => entry.isDirectory())
     return [folder, ...inner.flatMap(({ name }) => foldersBelow(join(folder, name)))]
   } catch {
-    return [] // gone meanwhile
+    return [] // The directory was removed concurrently.
   }
 }
 
@@ -97,6 +102,6 @@ function removeQuietly(folder: string): void {
   try {
     rmdirSync(folder)
   } catch {
-    // The kernel has not buried the last process of it yet, or it is another user's: the next run removes it.
+    // Its last process has not been reaped yet, or it belongs to another user. The next run removes it.
   }
 }

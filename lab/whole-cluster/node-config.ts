@@ -1,20 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The files that containerd, kubelet and the network plugins of one node read. Everything of theirs is in its folder. */
+/**
+ * Renders the containerd, kubelet and CNI configuration of an e2e node. All their state is kept in the node's
+ * directory.
+ */
 import { PAUSE } from './images.ts'
 
 export type NodePlan = Readonly<{
   name: string
-  /** Its folder in the run's directory. */
+  /** Working directory of the node, inside the run directory. */
   directory: string
   cgroup: string
   podSubnet: string
-  /** overlayfs where the disk lets it be mounted; native copies every image for every container. */
+  /**
+   * containerd snapshotter: overlayfs if the file system supports it, otherwise native, which copies the image for
+   * every container.
+   */
   snapshotter: 'overlayfs' | 'native'
 }>
 
 /**
- * `restrict_oom_score_adj`: a machine without CAP_SYS_RESOURCE may not lower the score below its own, and runc ends
- * where it is told to. The paths that have a default in /opt and /var are all named.
+ * Renders containerd.toml. `restrict_oom_score_adj` is needed because runc fails if it has to lower the OOM score
+ * without CAP_SYS_RESOURCE. All paths that default to /opt or /var are overridden.
  */
 export function containerdConfig({ directory, snapshotter }: NodePlan): string {
   return `version = 2
@@ -40,7 +46,10 @@ runtime_type = "io.containerd.runc.v2"
 `
 }
 
-/** ptp, not bridge: Pods of one node talk through its routes, where kube-proxy's rules see the answers, too. */
+/**
+ * Renders the CNI configuration. It uses ptp instead of bridge, so that traffic between Pods on one node is routed and
+ * kube-proxy's rules also see the replies.
+ */
 export function networkConfig({ directory, podSubnet }: NodePlan): string {
   const ranges = [[{ subnet: podSubnet }]]
   const ipam = { type: 'host-local', dataDir: `${directory}/addresses`, ranges, routes: [{ dst: '0.0.0.0/0' }] }
@@ -48,8 +57,9 @@ export function networkConfig({ directory, podSubnet }: NodePlan): string {
 }
 
 /**
- * The kubelet keeps the control groups of Pods below the node's own (without `cgroupsPerQOS` they would stand beside it),
- * and manages no others: the machine may have either version of them and no systemd. It evicts nobody because the machine's disk or memory is used by others.
+ * Renders the KubeletConfiguration. Pod cgroups are nested under the node's cgroup, which requires `cgroupsPerQOS`. No
+ * other cgroups are managed, because the machine may use cgroup v1 or v2 without systemd. Eviction is disabled, because
+ * the machine's disk and memory are shared.
  */
 export function kubeletConfig({ directory, cgroup }: NodePlan): string {
   return JSON.stringify({

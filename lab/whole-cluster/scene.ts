@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the story asks of the cluster and of the client, with the patience that a busy machine needs. */
+/**
+ * Fixture for e2e tests and the cluster demo: runs kubectl and waits for cluster and ARP state, with timeouts that suit
+ * a busy machine.
+ */
 import { join } from 'node:path'
 import { Fault } from '../../src/lib/fault.ts'
 import type { Manifest } from '../cluster/api-client.ts'
@@ -17,22 +20,22 @@ const DEPLOY = join(import.meta.dirname, '../../deploy/manifests')
 const MANIFESTS = join(import.meta.dirname, 'manifests')
 const NAMESPACE = 'metallb-system'
 
-/** As an administrator types it. Throws a CommandFault with what kubectl says. */
+/** Runs kubectl as the administrator and returns its stdout. Throws a `CommandError` with its stderr on failure. */
 export async function kubectl({ server }: WholeCluster, ...args: readonly string[]): Promise<string> {
   return await run([server.kubectl, '--kubeconfig', server.kubeconfig, ...args])
 }
 
-/** `kubectl apply -k deploy/manifests`. */
+/** Runs `kubectl apply -k deploy/manifests`. */
 export async function install(scene: Scene): Promise<void> {
   await kubectl(scene, 'apply', '-k', DEPLOY)
 }
 
-/** `kubectl apply -f` of a file beside the story. */
+/** Runs `kubectl apply -f` on a file in the demo's manifests directory. */
 export async function applyFile(scene: Scene, file: string): Promise<void> {
   await kubectl(scene, 'apply', '-f', join(MANIFESTS, file))
 }
 
-/** Repeats what the API server refuses because a webhook cannot be reached yet. */
+/** Retries an operation that the API server rejects because a webhook is not reachable yet. */
 export async function untilAccepted(work: () => Promise<void>): Promise<void> {
   let last = ''
   await until(
@@ -50,7 +53,10 @@ export async function untilAccepted(work: () => Promise<void>): Promise<void> {
   )
 }
 
-/** The object of a place, once `holds` is true of it; throws NotObserved with `what` and the object as it is. */
+/**
+ * Waits until `holds` is true for an API object and returns it. On timeout, throws an error with `what` and the last
+ * observed state.
+ */
 export async function seen(
   { server }: WholeCluster,
   { path, name }: Place,
@@ -66,7 +72,7 @@ export async function seen(
   return (await observedAll(server.client, only, expectation)).get(name)
 }
 
-/** Resolves when so many Pods of a workload of ours are ready. */
+/** Waits until a Deployment or DaemonSet has exactly `count` ready Pods. */
 export async function ready(
   scene: Scene,
   kind: 'deployments' | 'daemonsets',
@@ -81,14 +87,14 @@ export async function ready(
 
 const ipOf = (service: unknown) => fieldAt(service, 'status', 'loadBalancer', 'ingress', 0, 'ip')
 
-/** The address in a Service's status, once it is there. */
+/** Waits until a Service in the default namespace has a load balancer IP, and returns it. */
 export async function addressOf(scene: Scene, name: string): Promise<string> {
   const place = { path: '/api/v1/namespaces/default/services', name }
   const service = await seen(scene, place, (found) => ipOf(found) !== undefined, `${name} has an address`)
   return String(ipOf(service))
 }
 
-/** The controller that holds the Lease: the name of its Pod. */
+/** Waits until a controller accepted by `isNew` holds the leader election Lease, and returns its Pod name. */
 export async function leader(scene: Scene, isNew: (holder: string) => boolean = () => true): Promise<string> {
   return await until(
     async () => {
@@ -102,7 +108,9 @@ export async function leader(scene: Scene, isNew: (holder: string) => boolean = 
   )
 }
 
-/** The node that tells the client of an address, without being asked, after `mark`. */
+/**
+ * Waits until the client receives a gratuitous ARP for the address after `mark`, and returns the sending node's name.
+ */
 export async function announcerOf({ neighbors, nodes }: Scene, ip: string, mark: number): Promise<string> {
   const { mac } = await until(
     () => neighbors.announcement(ip, mark),
@@ -112,7 +120,7 @@ export async function announcerOf({ neighbors, nodes }: Scene, ip: string, mark:
   return nameOf({ nodes }, mac)
 }
 
-/** The node whose network card answers the client's question for an address. */
+/** Waits until a node replies to the client's ARP request for the address, and returns the node's name. */
 export async function answererOf({ neighbors, nodes }: Scene, ip: string, patienceMs = PATIENCE_MS): Promise<string> {
   const answer = await until(
     async () => (await neighbors.ask(ip)) ?? undefined,
@@ -122,14 +130,14 @@ export async function answererOf({ neighbors, nodes }: Scene, ip: string, patien
   return nameOf({ nodes }, answer.mac)
 }
 
-/** The node with a MAC address; throws NotObserved where there is none. */
+/** Returns the name of the node with a MAC address. Throws if there is none. */
 function nameOf({ nodes }: Pick<Scene, 'nodes'>, mac: string): string {
   const node = nodes.find(({ host }) => host.plan.mac === mac)
   if (!node) throw notObserved(`${mac} answers, which is no node of the cluster`)
   return node.name
 }
 
-/** The Pod of a DaemonSet on a node: its name, once `accepts` says yes to the object. */
+/** Waits for a speaker Pod on the node that satisfies `accepts`, and returns its name. */
 export async function speakerOn(scene: Scene, node: string, accepts: (pod: unknown) => boolean): Promise<string> {
   const query = `labelSelector=component=speaker&fieldSelector=spec.nodeName=${node}`
   return await until(

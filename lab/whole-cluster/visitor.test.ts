@@ -9,13 +9,33 @@ const nextReset: Visit = { ...reset, startMs: 1055, endMs: 1060 }
 const refused: Visit = { ...answered, reason: 'connect ECONNREFUSED' }
 
 const CASES = [
-  { name: 'ignores answered requests', visits: [answered], movesMs: [], expected: [] },
-  { name: 'accepts a reset during a move', visits: [reset], movesMs: [1002], expected: [] },
-  { name: 'accepts one reset for each move', visits: [reset, nextReset], movesMs: [1002, 1057], expected: [] },
-  { name: 'reports a second reset for one move', visits: [reset, nextReset], movesMs: [1002], expected: [nextReset] },
-  { name: 'reports a reset long after a move', visits: [reset], movesMs: [100], expected: [reset] },
-  { name: 'reports a reset long before a move', visits: [reset], movesMs: [2000], expected: [reset] },
-  { name: 'reports a refused connection during a move', visits: [refused], movesMs: [1002], expected: [refused] },
+  { name: 'ignores successful requests', visits: [answered], movesMs: [], expected: [] },
+  { name: 'accepts a connection reset during an address move', visits: [reset], movesMs: [1002], expected: [] },
+  {
+    name: 'accepts one connection reset for each address move',
+    visits: [reset, nextReset],
+    movesMs: [1002, 1057],
+    expected: [],
+  },
+  {
+    name: 'reports a second connection reset during one address move',
+    visits: [reset, nextReset],
+    movesMs: [1002],
+    expected: [nextReset],
+  },
+  { name: 'reports a connection reset long after an address move', visits: [reset], movesMs: [100], expected: [reset] },
+  {
+    name: 'reports a connection reset long before an address move',
+    visits: [reset],
+    movesMs: [2000],
+    expected: [reset],
+  },
+  {
+    name: 'reports a refused connection during an address move',
+    visits: [refused],
+    movesMs: [1002],
+    expected: [refused],
+  },
 ]
 
 for (const { name, visits, movesMs, expected } of CASES) {

@@ -1,29 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Somebody at the client who asks for the page again and again, each time on a new connection. */
+/**
+ * HTTP client that requests a URL in a loop, one request at a time and each on a new connection, and records the
+ * results.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Host } from '../host.ts'
 
 export type Visits = Readonly<{
   answered: number
   failed: number
-  /** The longest time from one answer to the next. */
+  /** Longest interval between two successful responses. */
   longestMs: number
-  /** Why the last one that failed did. */
+  /** Error of the last failed request. */
   reason: string
 }>
 
-/** One request. Times are those of `performance.now()`; `reason` is null if it was answered. */
+/** Record of one HTTP request. Times come from `performance.now()`, and `reason` is the error, or null on success. */
 export type Visit = Readonly<{
   startMs: number
   endMs: number
   reason: string | null
-  /** The connection was established, and then reset or stalled. */
+  /** Whether the connection was established and then reset or stalled. */
   isInterrupted: boolean
 }>
 
 const PAUSE_MS = 50
 const TIMEOUT_MS = 1000
-/** Requests and changes of the neighbour table are reported by different processes, with up to this delay on a busy machine. */
+/** Requests and neighbor table changes are reported by different processes, with up to this delay on a busy machine. */
 const MAX_REPORT_DELAY_MS = 500
 
 export class Visitor {
@@ -35,7 +38,7 @@ export class Visitor {
     this.#client = client
   }
 
-  /** Begins; it goes on until `stop`. */
+  /** Starts sending requests until `stop` is called. */
   start(url: string): void {
     this.#going = true
     void this.#visit(url)
@@ -45,12 +48,12 @@ export class Visitor {
     this.#going = false
   }
 
-  /** A place in the record, to ask later what came after it. */
+  /** Returns the current position in the request log, for querying later requests. */
   mark(): number {
     return this.#visits.length
   }
 
-  /** The requests that ended after `mark`. */
+  /** Returns the requests that ended after `mark`. */
   listSince(mark: number): readonly Visit[] {
     return this.#visits.slice(mark)
   }
@@ -81,9 +84,9 @@ export class Visitor {
 }
 
 /**
- * Returns the failed requests that the moves of an address, at the times `movesMs`, do not explain. Without connection
- * forwarding, a move interrupts the connections that are open at that moment. A Visitor has one connection at a time, so each
- * move explains one failure at most, and never a connection that was refused or not established.
+ * Returns the failed requests that are not explained by an address moving between nodes at the times `movesMs`. Without
+ * connection forwarding, a move interrupts the connections that are open at that moment. The client has one connection
+ * at a time, so each move explains at most one failure, and never a connection that was refused or not established.
  */
 export function findUnexplainedFailures(visits: readonly Visit[], movesMs: readonly number[]): readonly Visit[] {
   const unusedMoves = new Set(movesMs)
@@ -94,7 +97,7 @@ export function findUnexplainedFailures(visits: readonly Visit[], movesMs: reado
   })
 }
 
-/** `120 answered, 2 not (no answer in 1000 ms), longest wait 1,060 ms`. */
+/** Formats request statistics, for example `120 requests succeeded, none failed, longest wait 60 ms`. */
 export function describe({ answered, failed, longestMs, reason }: Visits): string {
   const missed = failed === 0 ? 'none failed' : `${failed} failed (${reason})`
   return `${answered} visits answered, ${missed}, longest wait ${Math.round(longestMs)} ms`

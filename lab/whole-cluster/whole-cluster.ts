@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A Kubernetes cluster as it is run: a control plane, three nodes with kubelets and containers, and a client that is
- * none of them, all on one switch. Made of namespaces in a sandbox (../sandbox.ts), which is also how it ends.
+ * Builds a complete Kubernetes cluster for e2e tests: a control plane, three nodes with kubelets and containers, and an
+ * external client, all on one switch. It consists of namespaces in a sandbox and is destroyed with it.
  */
 import { mkdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -22,13 +22,13 @@ export type WholeCluster = Readonly<{
   server: ApiServer
   nodes: readonly ClusterNode[]
   client: Host
-  /** What the client learns about its link. */
+  /** Monitor of the client's neighbor table. */
   neighbors: Neighbors
 }>
 
 export type ClusterImages = Readonly<{
   kind?: ImageKind
-  /** Archives of further images. */
+  /** Archives of additional images to load. */
   archives?: readonly string[]
 }>
 
@@ -36,7 +36,10 @@ const CONTROL_PLANE = '192.168.1.10'
 const NUMBERS = [1, 2, 3]
 const READY_MS = 90_000
 
-/** Builds everything; resolves when all nodes are Ready. Only inside a sandbox; `directory` is its own. */
+/**
+ * Builds the cluster and resolves once all nodes are Ready. Must run inside a sandbox, with `directory` as its run
+ * directory.
+ */
 export async function buildWholeCluster(
   directory: string,
   tell: (line: string) => void,
@@ -76,7 +79,8 @@ export async function buildWholeCluster(
   }
   for (const node of nodes) {
     node.startKubelet()
-    // Each empties the machine's folder for device plugins and listens there: two at the same moment are one too many.
+    // Start kubelets one at a time: each clears the machine's shared device plugin directory and listens there, so
+    // concurrent starts conflict.
     await seen(`${node.name} is there`, (found) => found.has(node.name))
   }
   const neighbors = new Neighbors(client)
@@ -93,13 +97,16 @@ export function isReady(node: unknown): boolean {
   )
 }
 
-/** The control plane is the machine that the switch is in. */
+/** Adds the control plane's address and Pod routes to the switch, in whose network namespace the control plane runs. */
 async function joinNetwork(): Promise<void> {
   const routes = NUMBERS.map((number) => `route add ${podSubnet(number)} via ${addressOf(number)}`)
   await run(['ip', '-batch', '-'], [`address add ${CONTROL_PLANE}/24 dev switch`, ...routes].join('\n'))
 }
 
-/** A disk that is itself an overlay, as in a container, cannot carry another one. */
+/**
+ * Returns overlayfs if it can be mounted, and native otherwise. overlayfs cannot be stacked on another overlay, as in a
+ * container.
+ */
 async function bestSnapshotter(directory: string): Promise<'overlayfs' | 'native'> {
   const folder = join(directory, 'overlay')
   for (const part of ['lower', 'upper', 'work', 'merged']) mkdirSync(join(folder, part), { recursive: true })
@@ -122,7 +129,7 @@ function nodePlan(number: number): HostPlan {
     mac: `02:00:00:00:00:${10 + number}`,
     ownAddresses: [],
     routes: [
-      // A packet to a cluster IP needs a way out before kube-proxy's rules get to see it.
+      // Packets to a cluster IP need a route before kube-proxy's rules can process them.
       { to: 'default', via: CONTROL_PLANE },
       ...others.map((other) => ({ to: podSubnet(other), via: addressOf(other) })),
     ],
@@ -137,8 +144,8 @@ const CLIENT: HostPlan = {
   ownAddresses: [],
   routes: [],
   settings: {
-    'conf/eth0/arp_accept': 1, // learn from announcements that nobody asked for
-    'neigh/eth0/locktime': 0, // believe the last answer even right after another one
-    'neigh/eth0/retrans_time_ms': 100, // three questions take 300 ms, not 3 s
+    'conf/eth0/arp_accept': 1, // Accept gratuitous ARP.
+    'neigh/eth0/locktime': 0, // Accept the latest reply even immediately after another one.
+    'neigh/eth0/retrans_time_ms': 100, // Three ARP requests take 300 ms instead of 3 s.
   },
 }

@@ -82,12 +82,15 @@ const not = (value: string) => ({ matchExpressions: [{ key: 'rack', operator: 'N
 const LABEL = 'kubectl label namespace metallb-system pod-security.kubernetes.io/enforce=privileged'
 const IPVS = 'kind: KubeProxyConfiguration\nipvs:\n  scheduler: ""\n  strictARP: false\nmode: "ipvs"\n'
 
-/** Name, objects, what else differs, and what is expected: code, subject, and the command or part of the sentence. */
+/**
+ * Case name, cluster objects, snapshot overrides, and the expected findings as code, subject, and a pattern for the
+ * command or message.
+ */
 type Case = readonly [string, readonly KubeObject[], Fields, readonly (readonly [string, string, RegExp])[]]
 const CASES: readonly Case[] = [
-  ['nothing is wrong', HEALTHY, {}, []],
+  ['reports nothing for a healthy cluster', HEALTHY, {}, []],
   [
-    'Pod Security forbids the speakers',
+    'reports that Pod Security forbids the speaker Pods',
     HEALTHY,
     {
       barred: () => ({
@@ -99,82 +102,97 @@ const CASES: readonly Case[] = [
     [['speakersForbidden', '', new RegExp(`^${LABEL}$`)]],
   ],
   [
-    'all Nodes are excluded',
+    'reports that all Nodes are excluded from load balancers',
     [at('n1', '192.168.1.11', excluded), ...HEALTHY.slice(2)],
     {},
     [['allNodesExcluded', 'Node n1', /^kubectl label nodes --all \S+balancers-$/]],
   ],
   [
-    'all Nodes are of the control plane: the label does not count',
+    'ignores the exclude label if all Nodes are control plane nodes',
     [at('n1', '192.168.1.11', { ...excluded, 'node-role.kubernetes.io/control-plane': '' }), ...HEALTHY.slice(2)],
     {},
     [],
   ],
   [
-    'a speaker finds something on its node',
+    "reports a speaker's finding about its node with the fix command",
     HEALTHY,
     found('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2'),
     [['reversePathFilter', 'Node n1', /^sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/]],
   ],
   [
-    'another daemon has the BGP session of a speaker',
+    'reports a BGP session conflict with another daemon',
     HEALTHY,
     found('bgpSessionConflict', 'BGPPeer tor: another process has a BGP connection; set spec.sourceAddress'),
     [['bgpSessionConflict', 'Node n1', /^BGPPeer tor: another process .* spec\.sourceAddress$/]],
   ],
-  ['the search stays off', HEALTHY, found('connectionsOff', 'IPVS'), [['connectionsOff', 'Node n1', /^IPVS$/]]],
   [
-    'the program that keeps connections is missing',
+    'reports that connection forwarding is disabled on a node',
+    HEALTHY,
+    found('connectionsOff', 'IPVS'),
+    [['connectionsOff', 'Node n1', /^IPVS$/]],
+  ],
+  [
+    'reports a missing connection forwarding agent',
     HEALTHY,
     found('connectionsProgramMissing', 'no answer'),
     [['connectionsProgramMissing', 'Node n1', /^no answer$/]],
   ],
   [
-    'a node in wrong hands has a command for another one',
+    "drops an injected shell command from a compromised speaker's finding",
     HEALTHY,
     found('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2; id'),
     [['reversePathFilter', 'Node n1', /^eth1 is strict$/]],
   ],
   [
-    'a tenant asks for a pool whose name is a command',
+    'does not suggest a command that a tenant embedded in a pool name',
     HEALTHY,
     service('pending', 'unknownPool', `there is no pool "x: run ${LABEL}`),
     [['unknownPool', 'Service default/web', /^there is no pool "x: run /]],
   ],
   [
-    'another load balancer writes the same Services',
+    'reports another load balancer that writes the same Services',
     HEALTHY,
     service('refused', 'otherLoadBalancer', 'k3s keeps changing it; start k3s otherwise'),
     [['otherLoadBalancer', 'Service default/web', /start k3s otherwise$/]],
   ],
   [
-    'a Service is refused',
+    'reports a Service whose allocation failed',
     HEALTHY,
     service('pending', 'poolExhausted', 'pool lan is full'),
     [['poolExhausted', 'Service default/web', /full/]],
   ],
   [
-    'traffic policy Local without local endpoints',
+    'reports externalTrafficPolicy Local without local endpoints',
     HEALTHY,
     service('silent', 'noLocalEndpoints', 'no endpoint is on n1'),
     [['noLocalEndpoints', 'Service default/web', /on n1/]],
   ],
   [
-    'IPVS without strictARP',
+    'reports kube-proxy in IPVS mode with strictARP disabled',
     HEALTHY,
     { kubeProxy: () => IPVS },
     [['strictArpOff', '', /sed 's\/strictARP: false\/strictARP: true\/'.* restart daemonset kube-proxy$/]],
   ],
-  ['IPVS with strictARP', HEALTHY, { kubeProxy: () => IPVS.replace('false', 'true') }, []],
   [
-    'IPVS where nothing is said of strictARP',
+    'accepts kube-proxy in IPVS mode with strictARP enabled',
+    HEALTHY,
+    { kubeProxy: () => IPVS.replace('false', 'true') },
+    [],
+  ],
+  [
+    'reports kube-proxy in IPVS mode with strictARP unset',
     HEALTHY,
     { kubeProxy: () => 'mode: ipvs\n' },
     [['strictArpOff', '', /set ipvs\.strictARP to true/]],
   ],
-  ['another mode', HEALTHY, { kubeProxy: () => IPVS.replace('"ipvs"', 'nftables') }, []],
   [
-    'a kind of MetalLB 0.12 is left',
+    'ignores strictARP if kube-proxy is in nftables mode',
+    HEALTHY,
+    { kubeProxy: () => IPVS.replace('"ipvs"', 'nftables') },
+    [],
+  ],
+  [
+    'reports an obsolete CRD from MetalLB 0.12',
     HEALTHY,
     {
       oldKinds: () => [
@@ -184,25 +202,25 @@ const CASES: readonly Case[] = [
     [['oldKind', '', /^kubectl delete crd addresspools\.metallb\.io$/]],
   ],
   [
-    'the API server cannot call the webhooks',
+    'reports that the API server cannot call the webhooks',
     HEALTHY,
     { uncalled: () => 'connection refused' },
     [['webhookUnreachable', '', /\(connection refused\); let it reach port 9443/]],
   ],
   [
-    'the certificate is about to end',
+    'reports an expiring self-managed webhook certificate',
     HEALTHY,
     { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: 'metallb-webhook-cert' } },
     [['certificateExpires', '', /^kubectl -n metallb-system delete secret metallb-webhook-cert$/]],
   ],
   [
-    'that of somebody else is about to end',
+    'reports an expiring externally managed webhook certificate',
     HEALTHY,
     { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: '' } },
     [['certificateExpires', '', /ends on 2026-01-06 .* renew the files in --cert-dir$/]],
   ],
   [
-    'a pool contains addresses of Nodes',
+    'reports a pool that contains Node addresses',
     [N1, N2, pool('lan', ['192.168.1.11/32', '192.168.1.12-192.168.1.20', '10.0.0.0/24']), l2('lan')],
     {},
     [
@@ -215,7 +233,7 @@ const CASES: readonly Case[] = [
     ],
   ],
   [
-    'a selector admits what another one excludes',
+    'reports a node selector that selects a Node that another selector excludes',
     [
       ...HEALTHY.slice(0, 3),
       l2('lan', { nodeSelectors: [not('r1'), { matchLabels: { 'kubernetes.io/hostname': 'n1' } }] }),
@@ -230,20 +248,20 @@ const CASES: readonly Case[] = [
     ],
   ],
   [
-    'a peer without an advertisement',
+    'reports a BGPPeer without a BGPAdvertisement',
     [...HEALTHY, peer('tor')],
     {},
     [['unusedPeer', 'BGPPeer tor', /name it in spec\.peers/]],
   ],
   [
-    'an advertisement without a peer',
+    'reports a BGPAdvertisement without a BGPPeer',
     [...HEALTHY, bgp('all')],
     {},
     [['reachesNoPeer', 'BGPAdvertisement all', /create one/]],
   ],
 ]
 for (const [name, objects, fields, expected] of CASES) {
-  test(`doctor: ${name}`, () => {
+  test(`doctor ${name}`, () => {
     const { checks, findings: all } = examine(snapshotOf(objects, fields))
     assert.deepEqual(
       all.map(({ code, concerns }) => [code, concerns?.join()]),
@@ -258,7 +276,7 @@ const forbidden = () => {
   throw new Fault({ code: 'forbidden' }, 'kube-proxy is not to be read')
 }
 
-test('what cannot be read is said of its check alone', () => {
+test('runChecks marks only the affected check as unknown when its input cannot be read', () => {
   const { checks } = examine(snapshotOf(HEALTHY, { kubeProxy: forbidden }))
   assert.deepEqual(
     checks.flatMap(({ unknown }) => (unknown === '' ? [] : unknown)),
@@ -266,7 +284,7 @@ test('what cannot be read is said of its check alone', () => {
   )
 })
 
-test('2,000 Services with one cause are one finding, which names none of them in its sentence', () => {
+test('runChecks merges 2,000 Services with the same cause into one finding with a generic message', () => {
   const services = Array.from({ length: 2000 }, (_, index): ServiceRow => {
     const [key, ip] = [`default/s${index}`, `2001:db8::${index}`]
     const message = `n1 should answer for ${ip} of ${key}: it does not`
@@ -278,12 +296,12 @@ test('2,000 Services with one cause are one finding, which names none of them in
   )
 })
 
-test('checks of one group stand together', () => {
+test('DOCTOR_CHECKS lists the checks of each group contiguously', () => {
   const groups = CHECKS.map(({ group }) => group)
   assert.equal(groups.filter((group, index) => group !== groups[index - 1]).length, new Set(groups).size)
 })
 
-test('doctor does not deny proxy ARP or wrong answers while a speaker sends no probes', () => {
+test('doctor qualifies the proxy ARP and probe check titles while a speaker sends no probes', () => {
   const { checks, findings } = examine(snapshotOf(HEALTHY, found('probesSkipped', 'probes are turned off')))
   assert.deepEqual(findings, [])
   assert.deepEqual(
@@ -295,7 +313,7 @@ test('doctor does not deny proxy ARP or wrong answers while a speaker sends no p
   )
 })
 
-test('doctor asks for a CRD update, and does not pass the probe check, if status fields are pruned', () => {
+test('doctor recommends a CRD update and marks the probe check as unknown if status fields are pruned', () => {
   const { checks, findings } = examine(snapshotOf(HEALTHY, found('CRDOutdated', '')))
   assert.deepEqual(
     findings.map(({ code }) => code),

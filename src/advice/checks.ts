@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Everything that is checked in a running cluster, in the order of `metallb doctor`. */
+/** Defines the checks that `metallb doctor` runs against a live cluster, in output order. */
 
 import { Fault } from '../lib/fault.ts'
 import { conditionOf } from '../lib/object.ts'
@@ -20,54 +20,65 @@ import { poolWarnings } from './warnings/pools.ts'
 import { selectorWarnings } from './warnings/selectors.ts'
 import type { CheckRule, Subject } from './warnings/subject.ts'
 
-/** Something that was read for this snapshot. Throws the Fault of the request if it could not be read. */
+/**
+ * Accessor for a value that was fetched for a cluster snapshot. It throws the request's OperationalError if the fetch
+ * failed.
+ */
 export type Lookup<T> = () => T
 
-/** What the checks ask the API server about the installation. */
+/** Installation state that the doctor checks read from the API server. */
 export type InstallationFacts = Readonly<{
-  /** Why no speaker can be created; null if one exists. */
+  /** Reason why Kubernetes cannot create speaker Pods, or null if a speaker Pod exists. */
   barred: Lookup<Readonly<{ reason: string; message: string; remedy?: Remedy }> | null>
-  /** The configuration of kube-proxy; '' if it is not in the cluster. */
+  /** The kube-proxy configuration (YAML), or '' if it is not stored in the cluster. */
   kubeProxy: Lookup<string>
-  /** Sentences about kinds that earlier installations have left. */
+  /** Remediations for obsolete resource kinds that earlier installations left behind. */
   oldKinds: Lookup<readonly Remedy[]>
-  /** Why the API server cannot call the webhooks; null if it can. */
+  /** Error that the API server gets when it calls the admission webhooks, or null if the call succeeds. */
   uncalled: Lookup<string | null>
 }>
 
-/** The state of the cluster that all checks look at. */
+/** Point-in-time view of the cluster that is the input of all doctor checks. */
 export type Snapshot = InstallationFacts &
   Readonly<{
     nowMs: number
     namespace: string
-    /** The rows that `status` and the page show. */
+    /** The rows that `metallb status` and the web UI display. */
     overview: Overview
-    /** The objects of the configuration, for the warnings. */
+    /** The configuration objects, as input for the lint rules. */
     subject: Subject
-    /** The ConfigurationStates; null if they could not be read. */
+    /** The ConfigurationState objects, or null if they could not be read. */
     states: readonly unknown[] | null
-    /** About addresses of our pools that Services use without having them from us. */
+    /** Findings about Services that use a pool address that the controller did not allocate to them. */
     clashes: readonly Finding[]
-    /** About annotations and labels of Services that have no effect. */
+    /** Findings about Service annotations and labels that have no effect, usually because of a typo. */
     misspelt: readonly Finding[]
-    /** The Pods of some Services, by `namespace/name`. */
+    /** Backend Pods of a subset of the Services, keyed by `namespace/name`. */
     behind: ReadonlyMap<string, Backends>
-    /** What the webhooks show; null without webhooks. `secret` is '' if somebody else renews the files. */
+    /**
+     * The webhook serving certificate, or null without webhooks. `secret` is '' if the certificate files are managed
+     * externally.
+     */
     certificate: Readonly<{ endMs: number; secret: string }> | null
   }>
 
+/** One check of `metallb doctor`: an expected state, and the function that finds violations of it. */
 export type Check = Readonly<{
   group: 'speakers' | 'cluster' | 'nodes' | 'bgp sessions' | 'configuration' | 'services'
-  /** What should be so. */
+  /** Describes the expected, healthy state. */
   title: string | ((snapshot: Snapshot) => string)
-  /** Returns what is not so. Throws a Fault if that is not known. */
+  /** Returns the violations of the expected state. Throws an OperationalError if the check's input is unavailable. */
   find(snapshot: Snapshot): readonly Finding[]
 }>
 
 const DAY_MS = 86_400_000
-/** Our own certificate is renewed 90 days before its end, and those of cert-manager usually 30 days. */
+/**
+ * Remaining validity below which the webhook certificate is reported. The controller renews its certificate 90 days
+ * before expiry, and cert-manager usually 30 days before.
+ */
 const ENDING_MS = 14 * DAY_MS
 
+/** All checks of `metallb doctor`, in output order. */
 export const CHECKS: readonly Check[] = [
   {
     group: 'speakers',
@@ -102,7 +113,7 @@ export const CHECKS: readonly Check[] = [
     title: 'all nodes are alive, and a speaker runs on each',
     find({ overview: { nodes }, subject: { draft } }) {
       const ads = [...draft.l2, ...draft.bgp].map(({ advertisement }) => advertisement)
-      // A node on which nothing is to be announced needs no speaker's Pod.
+      // A node that no advertisement selects does not need a speaker Pod.
       const meant = nodes.filter(
         ({ name, speaker, pod }) => speaker !== false || pod !== undefined || ads.some((ad) => ad.nodes.has(name)),
       )
@@ -177,7 +188,9 @@ function unread(what: string): never {
   throw new Fault({ code: 'unread' }, `the ${what} of the cluster could not be read`)
 }
 
-/** What the speakers have found on their nodes. */
+/**
+ * Creates a check that collects the findings with the given codes from the ConfigurationStates of all live speakers.
+ */
 function onNodes(group: Check['group'], title: Check['title'], ...codes: readonly NodeCode[]): Check {
   const find = ({ states, overview }: Snapshot): readonly Finding[] => {
     const dead = deadAmong(overview.nodes)
@@ -188,7 +201,7 @@ function onNodes(group: Check['group'], title: Check['title'], ...codes: readonl
         const missed =
           finding?.cause === 'NoResponse' || finding?.cause === 'KeyMismatch' ? (finding.peerNodes ?? []) : []
         const isComplete = missed.length > 0 && missed.length < MAX_FINDING_NAMES
-        // That others miss a dead speaker is no cause of its own.
+        // Unreachable speakers that are all known to be down are a symptom, not a separate cause.
         if (!finding || (isComplete && missed.every((one) => dead.has(one)))) return []
         return { concerns: [`Node ${node}`], ...finding }
       })
@@ -216,14 +229,20 @@ function requireCurrentCrd(check: Check): Check {
   return { ...check, find }
 }
 
-/** That no Service has a finding does not show that all are announced. */
+/**
+ * Returns the title of the announcement check. The title is qualified while Services are unconfirmed, because the
+ * absence of findings does not prove that all are announced.
+ */
 function announcedTitle({ overview: { services } }: Snapshot): string {
   const open = services.filter(({ state, check }) => state === 'assigned' || check === 'unchecked').length
   if (open === 0) return 'all addresses are announced'
   return `no Service is known to be unannounced; ${open} ${open === 1 ? 'is' : 'are'} not confirmed yet`
 }
 
-/** A speaker that sends no probes finds nothing, so the title must not claim that all is well. */
+/**
+ * Returns a check title that falls back to `weakerTitle` while a speaker sends no L2 probes. Such a speaker finds
+ * nothing, so the title must not claim success.
+ */
 function qualifyIfUnprobed(title: string, weakerTitle: string): Check['title'] {
   return ({ states, overview }) => {
     const dead = deadAmong(overview.nodes)
@@ -258,7 +277,10 @@ function findSessionsDown({ overview, subject }: Snapshot): readonly Finding[] {
   return sessions.flatMap((row) => sessionFinding(row, flaws.get(row.node) ?? null) ?? [])
 }
 
-/** The events repeat what a speaker has heard by asking, and that is a finding already. */
+/**
+ * Returns address conflict findings from L2 probe results and Events. Events are skipped for Services that already have
+ * a probe finding, because they repeat it.
+ */
 function findConflicts({ overview: { conflicts, services } }: Snapshot): readonly Finding[] {
   const code = 'addressConflict'
   const heard = new Map(services.flatMap((row) => (row.code === code ? [[row.service, serviceFinding(row)]] : [])))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Codes that only the checks of a running cluster use; docs/errors.md explains them. */
+/** Finding codes that only `metallb doctor` checks of a live cluster produce. See docs/errors.md. */
 export const DOCTOR_CODES = [
   'strictArpOff',
   'webhookUnreachable',
@@ -11,5 +11,5 @@ export const DOCTOR_CODES = [
   'targetPortClosed',
 ] as const
 
-/** Reason of the condition of a Service whose address another program keeps replacing. */
+/** Condition reason for a Service whose address another load balancer controller keeps overwriting. */
 export const OTHER_LOAD_BALANCER = 'otherLoadBalancer'

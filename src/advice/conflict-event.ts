@@ -5,22 +5,27 @@
  */
 import { textAt } from '../lib/unchecked.ts'
 
-/** Another host that claims one of our addresses, and where a speaker has seen it. */
+/**
+ * An address conflict: the external host that claims a Service address, and the node and interface that observed it.
+ */
 export type ObservedConflict = Readonly<Record<'address' | 'mac' | 'interface' | 'node', string>>
 
 const PREFIX = 'metallb.io/conflict-'
 
-/** Returns the human-readable description of a conflict. */
+/** Returns the human-readable description of a Layer 2 address conflict. */
 export function formatConflict({ address, mac, interface: link, node }: ObservedConflict): string {
   return `station ${mac} on interface ${link} of node "${node}" claims the address ${address} as well: take the address out of the pool, and give the Service another one`
 }
 
-/** Returns the annotations of the Event, such as `metallb.io/conflict-mac`. */
+/** Returns the annotations of an `addressConflict` Event, such as `metallb.io/conflict-mac`. */
 export function buildConflictAnnotations(conflict: ObservedConflict): Readonly<Record<string, string>> {
   return Object.fromEntries(Object.entries(conflict).map(([field, value]) => [`${PREFIX}${field}`, value]))
 }
 
-/** Returns the conflict in the annotations of an untrusted Event, or null if one of them is missing or invalid. */
+/**
+ * Parses an address conflict from the annotations of an untrusted Event. Returns null if an annotation is missing or
+ * invalid.
+ */
 export function parseConflictEvent(event: unknown): ObservedConflict | null {
   const read = (field: keyof ObservedConflict, pattern: RegExp) =>
     pattern.exec(textAt(event, 'metadata', 'annotations', `${PREFIX}${field}`))?.[0]

@@ -4,7 +4,8 @@ import type { Unannounced } from '../plan/unannounced.ts'
 import { type Remedy, sentenceFor } from './finding.ts'
 
 /**
- * What the user can do, per reason; '' where the message says it, or where nothing has to be done.
+ * Remediation hint for each reason why a Service is not announced. It is '' if the message already contains the hint or
+ * no action is needed.
  */
 const CURES: Readonly<Record<Unannounced['reason'], string>> = {
   serviceDeleted: '',
@@ -33,13 +34,15 @@ const CURES: Readonly<Record<Unannounced['reason'], string>> = {
   speakersForbidden: '',
 }
 
-/** Builds the command that fixes a reason, from the first node that the reason is about. */
+/** Builders of the fix command for each reason. The argument is the first node that the reason applies to. */
 const COMMANDS: Readonly<Partial<Record<Unannounced['reason'], (node: string) => string>>> = {
   nodeLabeledExcludeBalancers: (node) => `kubectl label node ${node} ${EXCLUDE_LABEL}-`,
   nodeLeaving: (node) => `kubectl metallb undrain ${node}`,
 }
 
-/** Returns the message with the advice for its reason and, separately, the command that fixes it. */
+/**
+ * Returns the remediation for a Service that is not announced: the message with a hint appended, and the fix command.
+ */
 export function buildRemedy({ reason, message, nodes }: Unannounced): Remedy {
   const advice = CURES[reason]
   return {
@@ -48,12 +51,18 @@ export function buildRemedy({ reason, message, nodes }: Unannounced): Remedy {
   }
 }
 
-/** The reason with what the user can do about it, for the places where people look: conditions, events and logs. */
+/**
+ * Appends the remediation hint and fix command to the message of a not-announced result, for use in conditions, Events
+ * and logs.
+ */
 export function withCure(why: Unannounced): Unannounced {
   return { ...why, message: sentenceFor(buildRemedy(why)) }
 }
 
-/** `reason` is the state of the speaker's Pod as kubectl shows it. Returns that state with what mends it. */
+/**
+ * Formats the state of a speaker Pod that is not running, followed by a remediation hint. `reason` is the Pod status as
+ * kubectl shows it, such as `ImagePullBackOff`.
+ */
 export function podCure(reason: string, node: string): string {
   const state = `its Pod is in ${reason}`
   if (reason.includes('Image')) return `${state}: load the image on ${node}, or let the node reach the registry`

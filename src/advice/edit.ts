@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A change that a user could make, as one value: it is tried on the objects in memory, and printed as the command that
- * makes the same change. So no command is printed that was not tried.
+ * Represents a suggested change to a Kubernetes object. The same value is applied in memory for a dry run and formatted
+ * as a kubectl command, so every printed command has been tested.
  */
 import type { KubeObject } from '../lib/object.ts'
 import { type Fields, isRecord, textAt } from '../lib/unchecked.ts'
 
-/** `object` is patched as by `kubectl patch --type merge`, where null removes a field; a `new` object is created. */
+/**
+ * A change to a Kubernetes object: a JSON merge patch (as in `kubectl patch --type merge`, where null removes a field),
+ * or with `isNew` the creation of the object.
+ */
 export type Edit = Readonly<{ object: KubeObject; patch: Fields }> | Readonly<{ object: KubeObject; isNew: true }>
 
-/** The object after the edit. */
+/** Returns the Kubernetes object with the edit applied, without modifying the original. */
 export function edited(edit: Edit): KubeObject {
   if ('isNew' in edit) return edit.object
   return merged(edit.object, edit.patch)
@@ -25,7 +28,7 @@ function merged<T extends Fields>(target: T, patch: Fields): T {
   return changed
 }
 
-/** The command that makes the edit, for a shell. */
+/** Formats an object edit as a shell command: `kubectl apply`, `annotate`, `label` or `patch`. */
 export function commandOf(edit: Edit): string {
   const { kind, metadata } = edit.object
   if ('isNew' in edit) return `kubectl apply -f - <<'END'\n${manifestOf(edit.object)}END`
@@ -46,12 +49,12 @@ export function commandOf(edit: Edit): string {
   return `kubectl patch${place} ${what} --type merge -p ${quoted(JSON.stringify(edit.patch))}`
 }
 
-/** Quotes a word for a POSIX shell if it needs that. */
+/** Quotes an argument for a POSIX shell if it contains special characters. */
 export function quoted(word: string): string {
   return /^[\w./:,=@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
 }
 
-/** The object as YAML; strings are in quotes where they could be read as something else. */
+/** Formats a Kubernetes object as YAML. Strings in the spec are quoted so that they are not parsed as another type. */
 function manifestOf({ apiVersion, kind, metadata: { name, namespace }, spec }: KubeObject): string {
   const lines = [`apiVersion: ${apiVersion}`, `kind: ${kind}`, `metadata: {name: ${name}, namespace: ${namespace}}`]
   return `${[...lines, `spec: ${JSON.stringify(spec)}`].join('\n')}\n`

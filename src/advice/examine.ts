@@ -1,21 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs the checks, and makes of their results the one list of findings, in which each cause stands once. */
+/** Runs the doctor checks and merges their results into one list of findings, deduplicated by root cause. */
 import { Fault } from '../lib/fault.ts'
 import { CHECKS, type Check, type Snapshot } from './checks.ts'
 import { concerned, type Finding } from './finding.ts'
 
-/** `findings`: places in the list of findings. `unknown`: why it could not be checked; '' if it was. */
+/**
+ * Result of one doctor check. `findings` holds indexes into the response's list of findings. `unknown` is the reason
+ * why the check could not run, or '' if it ran.
+ */
 export type CheckResult = Readonly<{ group: string; title: string; unknown: string; findings: readonly number[] }>
 
-/** The document `doctor` (`/api/v1/doctor`). The document `status` has the same findings. */
+/** Response of the admin API endpoint `/api/v1/doctor`. The status response contains the same findings. */
 export type Examination = Readonly<{
   findings: readonly Finding[]
   checks: readonly CheckResult[]
-  /** What keeps clients out, but may be intended. */
+  /** Informational notes about settings that block clients but may be intentional. */
   remarks?: readonly string[]
 }>
 
-/** By the code of a consequence, the code of its cause. Where the cause is found, it names the Services instead. */
+/**
+ * Maps the code of a symptom to the code of its root cause. If the root cause is found, its finding lists the affected
+ * Services and the symptom is omitted.
+ */
 const CAUSES: ReadonlyMap<string, string> = new Map([
   ['speakersForbidden', 'speakersForbidden'],
   ['speakerSilent', 'speakerMissing'],
@@ -23,10 +29,13 @@ const CAUSES: ReadonlyMap<string, string> = new Map([
   ['noMatchingAdvertisement', 'unadvertisedPool'],
   ['announceFailed', 'interfaceMissing'],
 ])
-/** A name or an address in a sentence, with the words that say what it is. */
+/** Matches a name or an address in a message, including an optional "the address" or "Service" prefix. */
 const NAME = /(?:the address |Service )?([\w.:/-]*\w)/g
 
-/** Returns all that is wrong in the snapshot. A check that throws a Fault is marked as unknown. */
+/**
+ * Runs the doctor checks on a cluster snapshot and returns the deduplicated findings. A check that throws an
+ * OperationalError is marked as unknown.
+ */
 export function examine(snapshot: Snapshot, checks: readonly Check[] = CHECKS): Examination {
   const results = checks.map((check) => resultOf(check, snapshot))
   const all = results.flatMap(({ found }) => found)
@@ -73,10 +82,16 @@ function resultOf({ group, title: words, find }: Check, snapshot: Snapshot) {
   }
 }
 
-/** Causes that are compared with one Service: thousands of both can come at once. */
+/**
+ * Maximum number of root causes that are compared with one Service. This bounds the cost when there are thousands of
+ * both.
+ */
 const MOST_CAUSES = 50
 
-/** The causes that a finding about a Service names, each with this Service; else the finding itself. */
+/**
+ * Replaces a Service's finding by the root causes that its message mentions, each attributed to that Service. Returns
+ * the finding itself if it mentions none.
+ */
 function blamed(finding: Finding, causes: ReadonlyMap<string, readonly Finding[]>): readonly Finding[] {
   const possible = causes.get(CAUSES.get(finding.code) ?? '')
   if (!possible || concerned(finding, 'Service').length === 0) return [finding]
@@ -88,7 +103,10 @@ function blamed(finding: Finding, causes: ReadonlyMap<string, readonly Finding[]
   return named.map((cause) => ({ ...cause, severity: finding.severity, concerns: finding.concerns ?? [] }))
 }
 
-/** The message without the name and the addresses of its Service, so that Services with one cause have the same. */
+/**
+ * Returns the finding's message with the Service's name and addresses replaced by generic text, so that findings with
+ * the same cause can be merged.
+ */
 function generalised(finding: Finding, addresses: ReadonlyMap<string, readonly string[]>): string {
   const [service] = concerned(finding, 'Service')
   if (service === undefined) return finding.message

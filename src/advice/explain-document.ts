@@ -1,47 +1,52 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The document `explain` (`/api/v1/explain?kind=service&name=default/web`): why one thing is as it is. Plain JSON. */
+/**
+ * Defines the JSON response of `/api/v1/explain?kind=service&name=default/web`, which explains the state of one
+ * Service, address, pool, peer or node.
+ */
 import type { Finding, Remedy } from './finding.ts'
 
 export const EXPLAINED_KINDS = ['service', 'address', 'pool', 'peer', 'node'] as const
 export type ExplainedKind = (typeof EXPLAINED_KINDS)[number]
 
 export type ExplainDocument = Readonly<{
-  /** When the document was made, ISO 8601. */
+  /** Time at which the response was generated (ISO 8601). */
   at: string
-  /** Version of the controller that answers. */
+  /** Version of the controller that served the request. */
   version: string
   kind: ExplainedKind
-  /** As it was asked for; `namespace/name` for a Service. */
+  /** Name of the object as given in the query; `namespace/name` for a Service. */
   name: string
-  /** Whether there is such a thing; if not, `answer` says what was probably meant. */
+  /** Whether the object exists. If it does not, `answer` suggests a similar name. */
   found: boolean
-  /** The answer in one sentence. */
+  /** One-line summary of the explanation. */
   answer: string
-  /** Whether a finding concerns it. */
+  /** Whether any finding applies to the object. */
   isTrouble: boolean
-  /** The findings of the document `status` that concern it. */
+  /** The findings of the status response that apply to the object. */
   findings: readonly Finding[]
-  /** Code of docs/errors.md; null if nothing is wrong. */
+  /** Error code (see docs/errors.md), or null if the object is healthy. */
   code: string | null
-  /** Since when it is so, ISO 8601; null if unknown. */
+  /** Time at which the object entered this state (ISO 8601), or null if unknown. */
   since: string | null
-  /** What led to the answer, in the order in which it is decided. */
+  /** The decision steps that led to this state, in evaluation order. */
   steps: readonly ExplainStep[]
-  /** What the controller did about it, the oldest first. It remembers some of its last decisions. */
+  /** The controller's recent decisions about the object, oldest first. The controller keeps only a limited history. */
   history: readonly Readonly<{ at: string; message: string }>[]
   /**
-   * The smallest change that helps, which was tried in memory; null if nothing has to change, or none was found.
-   * `addresses`: those that the Service has afterwards.
+   * The smallest change that fixed the problem in an in-memory dry run, or null if none is needed or none was found.
+   * `addresses` are the Service's addresses after the change.
    */
   remedy: (Remedy & Readonly<{ addresses: readonly string[] }>) | null
 }>
 
+/** One titled section in the output of `metallb explain`. */
 export type ExplainStep = Readonly<{ title: string; facts: readonly Fact[] }>
 
+/** One line of a `metallb explain` section, marked as good, bad or neutral. */
 export type Fact = Readonly<{
-  /** Whether this is as it should be, or helps; null: neither. */
+  /** True if the fact is as expected or favorable, false if it is a problem, and null if it is neutral. */
   holds: boolean | null
-  /** What it is about, such as the name of a pool or of nodes; '' for the subject of the question. */
+  /** Subject of the fact, such as a pool name or node names, or '' for the queried object itself. */
   about: string
   text: string
 }>

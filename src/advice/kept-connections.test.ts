@@ -18,7 +18,7 @@ const counting = (name: string, forwardedConnections: unknown) => ({
   status: { forwardedConnections },
 })
 
-test('the counts of live speakers add up, and a speaker that says nothing lacks the program', () => {
+test('summarizeConnectionForwarding adds up the counts of live speakers and flags a speaker that reports nothing', () => {
   const counts = ['a', 'b', 'e'].map((name) => counting(name, 6))
   const summary = connectionsSummary([...counts, state('c', 'connectionsOff', 'IPVS')], ROWS)
   assert(summary)
@@ -29,13 +29,13 @@ test('the counts of live speakers add up, and a speaker that says nothing lacks 
   )
 })
 
-test('a node whose firewall drops what it passes on does not count as keeping connections', () => {
+test('summarizeConnectionForwarding treats a node whose firewall drops forwarded packets as not forwarding', () => {
   const [count, off] = [counting('a', 6), state('a', 'connectionsOff', 'OUTPUT')]
   const summary = connectionsSummary([{ ...count, status: { ...count.status, ...off.status } }], ROWS.slice(0, 1))
   assert.deepEqual(summary, { found: 6, searching: 0, without: ['a'], unaware: [] })
 })
 
-test('nothing is said while no speaker searches, or a count is no number', () => {
+test('summarizeConnectionForwarding returns null if no speaker reports a numeric count', () => {
   assert.equal(connectionsSummary([counting('a', '6')], ROWS), null)
 })
 
@@ -57,7 +57,7 @@ const CASES: readonly (readonly ['l2' | 'bgp', Partial<Service>, ConnectionsSumm
   ['bgp', {}, ALL, /^kept only in part: 5 nodes announce/],
 ]
 for (const [protocol, fields, summary, expected] of CASES) {
-  test(`explain, ${protocol}: ${expected.source}`, () => {
+  test(`explainConnectionForwarding for an ${protocol} Service matches ${expected.source}`, () => {
     const ads = protocol === 'l2' ? { l2: [l2Ad(NAMES)] } : { bgp: [bgpAd(NAMES)], peers: [peer('tor', NAMES)] }
     const around = {
       endpoints: [ready('a')],

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What speakers report about the search for connections, and what that means for a Service. A speaker whose node
- * searches has `status.forwardedConnections` in its ConfigurationState.
+ * Summarizes the connection forwarding status that speakers report, and explains its effect on a Service. A speaker
+ * with connection forwarding enabled sets `status.forwardedConnections` in its ConfigurationState.
  */
 import { conditionOf } from '../lib/object.ts'
 import { fieldAt, textAt } from '../lib/unchecked.ts'
@@ -20,7 +20,10 @@ import type { ConnectionsSummary, NodeRow } from './status-document.ts'
 const OFF = 'connectionsOff' satisfies NodeCode
 const MISSING = 'connectionsProgramMissing' satisfies NodeCode
 
-/** Sums up the ConfigurationStates of the speakers that run; null if none of them was told to search. */
+/**
+ * Aggregates the connection forwarding status from the ConfigurationStates of running speakers. Returns null if no
+ * speaker has forwarding configured.
+ */
 export function connectionsSummary(
   states: readonly unknown[],
   nodes: readonly Pick<NodeRow, 'name' | 'ready' | 'speaker'>[],
@@ -45,7 +48,10 @@ export function connectionsSummary(
   }
 }
 
-/** Speakers that cannot say that they lack the program, because they know nothing of it. */
+/**
+ * Returns a finding for each speaker that is not configured for connection forwarding while others are. Such a speaker
+ * cannot report the missing agent itself.
+ */
 export function unawareFindings(summary: ConnectionsSummary | undefined): readonly Finding[] {
   const message =
     'the speaker runs without the program "connections", which other speakers have; finish the rollout of the speakers'
@@ -56,7 +62,10 @@ export function unawareFindings(summary: ConnectionsSummary | undefined): readon
 
 type Around = Readonly<{ endpoints: readonly Endpoint[]; world: World; summary: ConnectionsSummary | undefined }>
 
-/** How the open connections of a Service are kept, and where not. Empty if no advertisement selects the Service. */
+/**
+ * Explains how connection forwarding preserves a Service's established connections, and where it does not. Returns an
+ * empty list if no advertisement selects the Service.
+ */
 export function connectionFacts(service: AnnouncedService, { endpoints, world, summary }: Around): readonly Fact[] {
   const holding = holdingOf(service, world.model)
   if (!holding.ok) return []
@@ -96,7 +105,10 @@ function portsText(ports: readonly ServicePort[]): string {
   return list(ports.map(({ protocol, port }) => `${port}/${protocol}`))
 }
 
-/** `routes`: the number of nodes that may announce by BGP; null: Layer 2 only. */
+/**
+ * Describes where packets of unknown connections are forwarded. `routes` is the number of nodes that may announce the
+ * Service over BGP, or null for Layer 2 only.
+ */
 function howKept(routes: number | null): Fact {
   if (routes !== null && routes > MOST_TRIES) {
     return note(`kept only in part: ${routes} nodes announce, and a packet is tried on ${MOST_TRIES}`)

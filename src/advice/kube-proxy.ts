@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the configuration of kube-proxy means for addresses that are announced on Layer 2. */
+/** Checks that kube-proxy in IPVS mode has strictARP enabled, which Layer 2 announcements require. */
 import type { Remedy } from './finding.ts'
 
-/** Where kubeadm keeps the configuration. Distributions without this ConfigMap set flags, which nobody can read here. */
+/**
+ * The ConfigMap in which kubeadm stores the kube-proxy configuration. Distributions without it use flags, which cannot
+ * be read here.
+ */
 export const KUBE_PROXY = { namespace: 'kube-system', name: 'kube-proxy' } as const
 export const KUBE_PROXY_KEY = 'config.conf'
 
-/** sed reads the file as kubeadm writes it; kube-proxy reads its configuration only when it starts. */
+/**
+ * Command that enables strictARP. The sed expression matches kubeadm's formatting, and the restart is needed because
+ * kube-proxy reads its configuration only at startup.
+ */
 const CURE = [
   'kubectl -n kube-system get configmap kube-proxy -o yaml',
   "sed 's/strictARP: false/strictARP: true/'",
@@ -16,7 +22,10 @@ const CURE = [
 const WRONG =
   'kube-proxy is in IPVS mode without strictARP, so every node answers ARP requests for the address of every Service'
 
-/** Returns what is wrong with this KubeProxyConfiguration (YAML); null if nothing is. '' is no configuration. */
+/**
+ * Checks a KubeProxyConfiguration (YAML, or '' if there is none). Returns a remediation if it uses IPVS without
+ * strictARP, and null otherwise.
+ */
 export function strictArpFlaw(text: string): Remedy | null {
   if (valueOf('mode', text) !== 'ipvs' || valueOf('strictARP', text) === 'true') return null
   if (text.includes('strictARP: false')) return { message: WRONG, fix: CURE }
@@ -24,7 +33,10 @@ export function strictArpFlaw(text: string): Remedy | null {
   return { message, fix: '' }
 }
 
-/** The value of the only field with this name; the daemon has no parser for YAML. */
+/**
+ * Returns the scalar value of a uniquely named YAML field. It uses a regular expression because the daemon has no YAML
+ * parser.
+ */
 function valueOf(field: string, text: string): string {
   return new RegExp(`^\\s*"?${field}"?:\\s*["']?(\\w*)`, 'm').exec(text)?.[1] ?? ''
 }

@@ -8,28 +8,43 @@ const WEB = [{ announcers: [{ node: 'a', protocol: 'layer2' }] }] as const
 const MAC = '02:00:00:00:00:03'
 
 const ROWS: [string, Partial<LinkAnswers>, Parameters<typeof linkStep>[1], string][] = [
-  ['the owner answers', { nodes: ['a'] }, WEB, 'true a answers'],
-  ['another node does', { nodes: ['c'] }, WEB, 'false c answers, and is not the owner'],
-  ['a stranger has the address of a Service', { strangers: [MAC] }, WEB, `false ${MAC} answers, and is no Node`],
-  ['a stranger has a free address', { strangers: [MAC] }, [], `null ${MAC} answers, and is no Node`],
-  ['it is free', {}, [], 'null  nobody answers'],
+  ['accepts a reply from the owner', { nodes: ['a'] }, WEB, 'true a answers'],
+  ['flags a reply from a node that is not the owner', { nodes: ['c'] }, WEB, 'false c answers, and is not the owner'],
   [
-    'no probe was sent',
+    "flags an external host that replies for a Service's address",
+    { strangers: [MAC] },
+    WEB,
+    `false ${MAC} answers, and is no Node`,
+  ],
+  [
+    'lists an external host that replies for an unallocated address',
+    { strangers: [MAC] },
+    [],
+    `null ${MAC} answers, and is no Node`,
+  ],
+  ['reports no responder for an unused address', {}, [], 'null  nobody answers'],
+  [
+    'reports that the probe was skipped',
     { isSkipped: true },
     WEB,
     'null b not checked: probes are turned off, or interface eth0 has no permanent address other than this one',
   ],
-  ['only the owner can ask', { isOwner: true }, WEB, 'null  nobody else answers'],
-  ['nobody can ask', { link: '' }, WEB, 'null  no speaker is in the network of the address, so nobody was asked'],
+  ['reports no other responder if the owner itself probes', { isOwner: true }, WEB, 'null  nobody else answers'],
+  [
+    "reports that no speaker is in the address's subnet",
+    { link: '' },
+    WEB,
+    'null  no speaker is in the network of the address, so nobody was asked',
+  ],
 ]
 for (const [name, heard, users, expected] of ROWS) {
-  test(`explain address asks the network: ${name}`, () => {
+  test(`explainWhoHasResult ${name}`, () => {
     const last = linkStep({ ...ASKED, ...heard }, users).facts.at(-1)
     assert.equal(`${last?.holds} ${last?.about} ${last?.text}`, expected)
   })
 }
 
-test('of what a speaker prints, only names are read', () => {
+test('parseWhoHasResult keeps only valid names and rejects malformed output', () => {
   assert.deepEqual(readLinkAnswers(JSON.stringify({ ...ASKED, nodes: ['a', 'run this', 7] })), {
     ...ASKED,
     nodes: ['a'],

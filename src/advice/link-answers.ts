@@ -1,26 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who has just answered for an address: a speaker asks for `metallb who-has`, and `explain address` judges the answers. */
+/**
+ * Defines the result of an on-demand ARP/NDP probe. A speaker sends the probe for `metallb who-has`, and `explain
+ * address` evaluates the replies.
+ */
 import { fieldAt, listAt, textAt } from '../lib/unchecked.ts'
 import type { ExplainStep, Fact } from './explain-document.ts'
 import type { ServiceRow } from './status-document.ts'
 
 export type LinkAnswers = Readonly<{
-  /** The node that has asked, and its interface; '' if it has none in the network of the address. */
+  /**
+   * The node that sent the probe, and its interface. `link` is '' if the node has no interface in the address's subnet.
+   */
   node: string
   link: string
-  /** The node announces the address itself, and does not hear its own answer. */
+  /** Whether the probing node announces the address itself. It does not receive its own reply. */
   isOwner: boolean
   /** No probe was sent: probes are turned off, or the interface has no permanent address. */
   isSkipped?: boolean
   nodes: readonly string[]
-  /** MAC addresses of other machines. */
+  /** MAC addresses of responders that are not cluster nodes. */
   strangers: readonly string[]
 }>
 
 const NAME = /^[\w.:@-]{1,253}$/
 const MOST_ANSWERS = 8
 
-/** Reads the JSON of a speaker, which may be in wrong hands; null for anything else. */
+/**
+ * Parses the JSON output of `metallb who-has`, which may come from a compromised speaker. Returns null if it is
+ * invalid.
+ */
 export function readLinkAnswers(json: string): LinkAnswers | null {
   let read: unknown
   try {
@@ -39,7 +47,10 @@ export function readLinkAnswers(json: string): LinkAnswers | null {
   return { node, link, isOwner, ...skipped, nodes: namesAt('nodes'), strangers: namesAt('strangers') }
 }
 
-/** The step of `explain address`. `users` are the Services that have the address. */
+/**
+ * Builds the `explain address` step that lists the hosts that replied to an ARP/NDP probe. `users` are the Services
+ * that have the address.
+ */
 export function linkStep(heard: LinkAnswers, users: readonly Pick<ServiceRow, 'announcers'>[]): ExplainStep {
   const { node, link, isOwner, nodes, strangers } = heard
   const title = 'On the network, just now'

@@ -1,22 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Whose reports still count. A speaker that has lost its power or has crashed cannot take its words back. */
+/**
+ * Determines which speakers' status reports are stale. A speaker that crashed or lost power cannot retract what it last
+ * reported.
+ */
 import { textAt } from '../lib/unchecked.ts'
 import { parseSpeakerFinding } from './speaker-findings.ts'
 import { type NodeRow, type SessionRow, UNKNOWN_STATE } from './status-document.ts'
 
-/** The nodes that Kubernetes has lost, or whose speaker's Pod does not run. */
+/** Returns the names of the nodes that are not ready or whose speaker Pod is not running. */
 export function deadAmong(nodes: readonly NodeRow[]): ReadonlySet<string> {
   return new Set(nodes.flatMap(({ name, ready, pod }) => (ready && pod === undefined ? [] : name)))
 }
 
-/** The node whose speaker has written this ConfigurationState. */
+/** Returns the name of the node whose speaker wrote the given ConfigurationState. */
 export function writerOf(state: unknown): string {
   return textAt(state, 'metadata', 'name').replace(/^speaker-/, '')
 }
 
 /**
- * The sessions, those that are not established first. Kubernetes takes most of a minute to miss a node, and the other
- * speakers ten seconds. A speaker behind a firewall lives, and reports that it misses the others.
+ * Sets the BGP sessions of dead or unreachable speakers to the Unknown state, and sorts sessions that are not
+ * established first. It uses the other speakers' reports because they detect a failure in ten seconds, while Kubernetes
+ * needs almost a minute. A speaker that itself reports unreachable peers is treated as alive, for example behind a
+ * firewall.
  */
 export function sessionRows(
   reported: readonly SessionRow[],

@@ -21,7 +21,7 @@ function stateOf(report: LookReport): unknown {
   }
 }
 
-test('the controller reads what a speaker has written', () => {
+test('parseL2ProbeReport round-trips the status that a speaker writes', () => {
   const flaws = new Map<string, AddressFlaw>([
     ['192.0.2.1', DARK],
     ['2001:db8::', DARK],
@@ -36,7 +36,7 @@ test('the controller reads what a speaker has written', () => {
   assert.deepEqual(readLookReport(stateOf(report)), report)
 })
 
-test('thousands of flaws are cut to the limits of the CRD', () => {
+test('buildL2ProbeStatus truncates thousands of failures to the limits of the CRD', () => {
   const ips = Array.from({ length: 5000 }, (_, at) => `2001:1db8:ffff:ffff:ffff:ffff:ffff:${1000 + at}`)
   const flaws = new Map(ips.map((ip, at) => [ip, { ...DARK, sentence: String(at % 20).repeat(900) }]))
   const read = readLookReport(stateOf({ progress, flaws, checked: new Map(), proxies: '' })).flaws
@@ -44,7 +44,7 @@ test('thousands of flaws are cut to the limits of the CRD', () => {
   assert.ok(read.values().every(({ sentence }) => sentence.length === 500))
 })
 
-test('a speaker that has nothing to ask for writes nothing', () => {
+test('an L2 probe report without addresses produces no findings and no status', () => {
   const nothing = readLookReport({ status: { l2Probe: { ok: -1 } } })
   assert.deepEqual([findingsOf(nothing), buildL2ProbeStatus(nothing)], [[], null])
 })

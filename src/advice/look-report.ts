@@ -9,38 +9,46 @@ import { type Fields, fieldAt, listAt, textAt } from '../lib/unchecked.ts'
 import type { Finding } from './finding.ts'
 import { CONDITION_PREFIX, NODE_CODES, type NodeCode } from './node-codes.ts'
 
-/** What can be wrong with one address, the worst first. */
+/** Codes of the ways in which the L2 probe of an address can fail, most severe first. */
 export const FLAW_CODES = ['otherNodeAnswers', 'addressDark', 'addressConflict'] as const satisfies readonly NodeCode[]
 
-/** What is wrong with an address. The sentence does not name the address, so that many share it. */
+/** A failed L2 probe of one address. The message omits the address so that many addresses can share it. */
 export type AddressFlaw = Readonly<{ code: (typeof FLAW_CODES)[number]; sentence: string }>
 
-/** Numbers of addresses. `inside`: only the owner has asked, or the asker does not hear the owner's node. */
+/**
+ * Number of addresses per L2 probe result. `inside` means unverified: only the owner sent a probe, or the probing node
+ * gets no replies from the owner's node.
+ */
 export type LookProgress = Readonly<Record<'seen' | 'wrong' | 'unchecked' | 'inside', number>>
 
 export type LookReport = Readonly<{
   progress: LookProgress
-  /** By address. */
+  /** Failed probes, keyed by IP address. */
   flaws: ReadonlyMap<string, AddressFlaw>
-  /** By address without a flaw: its result. */
+  /** Results of the probes that did not fail, keyed by IP address. */
   checked: ReadonlyMap<string, L2ProbeResult>
-  /** A sentence about machines that answer for many addresses; '' if there are none. */
+  /** Message about hosts that reply for many addresses (proxy ARP), or '' if there are none. */
   proxies: string
-  /** Why some addresses got no probe at all; absent if all did. They count as `inside`. */
+  /**
+   * Reason why some addresses were not probed; absent if all were. These addresses are included in the `inside` count.
+   */
   skipped?: string
 }>
 
-/** The result for an address while `node` owns it. When the address moves, the result no longer applies. */
+/**
+ * L2 probe result for an address while `node` owns it. The result no longer applies once the address moves to another
+ * node.
+ */
 export type L2ProbeResult = Readonly<{ result: 'OK' | 'Unverified'; node: string }>
 
-/** The code of the condition that a speaker has while it sends no probes for some of its addresses. */
+/** Code of the condition that a speaker sets while it skips the L2 probes for some of its addresses. */
 export const PROBES_SKIPPED = 'probesSkipped'
-/** The limits of `status.l2Probe.failures` for each code. */
+/** Size limits of `status.l2Probe.failures`, per failure code. */
 const MOST_ADDRESSES = 500
 const MOST_LINES = 20
 const LONGEST_SENTENCE = 500
 
-/** The conditions for a report. */
+/** Returns the `proxyArp` and `probesSkipped` findings of an L2 probe report. They are published as conditions. */
 export function findingsOf({ proxies, skipped = '' }: LookReport): readonly Finding[] {
   const all = [
     { code: 'proxyArp', severity: NODE_CODES.proxyArp, message: proxies },
@@ -65,7 +73,10 @@ export function buildL2ProbeStatus({ progress, flaws, checked }: LookReport): Fi
   return { ok, failed, pending, unverified, failures, results: groupNames(checked, 'addresses') }
 }
 
-/** The report in a ConfigurationState, which may come from a node in wrong hands. What cannot be read is left out. */
+/**
+ * Parses the L2 probe report in a ConfigurationState, which may come from a compromised node. Invalid entries are
+ * skipped.
+ */
 export function readLookReport(state: unknown): LookReport {
   const probe = fieldAt(state, 'status', 'l2Probe')
   const readCount = (field: string) => {
@@ -89,7 +100,10 @@ export function readLookReport(state: unknown): LookReport {
   }
 }
 
-/** Returns the messages by address for the addresses in `status.l2Probe.failures` whose owner does not reply. */
+/**
+ * Returns the failure message, keyed by IP address, for each address in `status.l2Probe.failures` whose owner does not
+ * reply.
+ */
 export function parseUnresponsiveAddresses(failures: readonly unknown[]): ReadonlyMap<string, string> {
   return new Map(
     [...parseFailures(failures)].flatMap(([ip, { code, sentence }]) =>

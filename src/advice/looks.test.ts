@@ -23,20 +23,30 @@ function reportsOf(...codes: readonly AddressFlaw['code'][]): LookReports {
 }
 
 const CASES: [name: string, LookReports, ServiceRow, expected: string][] = [
-  ['nobody answers', reportsOf('addressDark'), rowOf('::1'), 'silent addressDark'],
-  ['the worst of two counts', reportsOf('otherNodeAnswers', 'addressDark'), rowOf('::1'), 'disputed otherNodeAnswers'],
-  ['another address', reportsOf('addressConflict'), rowOf('::2'), 'announced null'],
-  ['the books know why it is silent', reportsOf('addressDark'), rowOf('::1', 'silent'), 'silent null'],
+  ['marks a Service as not announced if no node replies', reportsOf('addressDark'), rowOf('::1'), 'silent addressDark'],
+  [
+    'uses the more severe of two probe failures',
+    reportsOf('otherNodeAnswers', 'addressDark'),
+    rowOf('::1'),
+    'disputed otherNodeAnswers',
+  ],
+  ['ignores a failure of another address', reportsOf('addressConflict'), rowOf('::2'), 'announced null'],
+  [
+    'keeps an existing reason why the Service is not announced',
+    reportsOf('addressDark'),
+    rowOf('::1', 'silent'),
+    'silent null',
+  ],
 ]
 
 for (const [name, reports, row, expected] of CASES) {
-  test(`what speakers hear: ${name}`, () => {
+  test(`createProbeResultMerger ${name}`, () => {
     const { state, code } = heardIn(reports)(row)
     assert.equal(`${state} ${code}`, expected)
   })
 }
 
-test('an address is seen only if its present owner was heard', () => {
+test('createProbeResultMerger marks an address as verified only if its current owner replied', () => {
   const reports = reportsOf('addressDark')
   const rows = ['::1', '::2', '::3', '::4', '::5'].map((ip) => rowOf(ip)).map(heardIn(reports))
   assert.deepEqual(

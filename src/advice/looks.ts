@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Joins what the speakers have heard on the links with what the controller's books say about Services. */
+/** Merges the speakers' L2 probe results into the controller's view of Services. */
 import { textAt } from '../lib/unchecked.ts'
 import type { Model } from '../model/model.ts'
 import { type AddressFlaw, FLAW_CODES, type LookReport, readLookReport } from './look-report.ts'
@@ -7,10 +7,10 @@ import type { LookSummary, ServiceRow } from './status-document.ts'
 
 const WORST_FIRST = ['unchecked', 'inside'] as const
 
-/** By node. */
+/** L2 probe reports, keyed by the name of the reporting node. */
 export type LookReports = ReadonlyMap<string, LookReport>
 
-/** The reports in these ConfigurationStates. */
+/** Parses the L2 probe report of each speaker's ConfigurationState, keyed by node name. */
 export function looksIn(states: readonly unknown[]): LookReports {
   return new Map(
     states.flatMap((state) => {
@@ -20,7 +20,9 @@ export function looksIn(states: readonly unknown[]): LookReports {
   )
 }
 
-/** The reports of speakers that still run: a dead one cannot take its words back. */
+/**
+ * Returns the L2 probe reports of the speakers that are still running. A dead speaker cannot retract its stale report.
+ */
 export function liveReports(
   reports: LookReports | null,
   { model, speakers }: Readonly<{ model: Model | null; speakers: ReadonlyMap<string, unknown> | null }>,
@@ -30,8 +32,9 @@ export function liveReports(
 }
 
 /**
- * Returns a function that gives a Service the trouble that was heard for one of its addresses, unless it has its own. A
- * Service on Layer 2 without trouble gets the result of the check.
+ * Returns a function that merges L2 probe results into a Service's status row. A failed probe of one of its addresses
+ * marks the Service as unhealthy, unless it already has another problem. A Layer 2 Service without a failure gets the
+ * probe result in `check`.
  */
 export function heardIn(reports: LookReports): (row: ServiceRow) => ServiceRow {
   const flaws = new Map<string, AddressFlaw>()
@@ -68,7 +71,10 @@ function rank(flaw: AddressFlaw | undefined): number {
   return flaw ? FLAW_CODES.indexOf(flaw.code) : FLAW_CODES.length
 }
 
-/** How far the speakers have come, by the results of `heardIn`; null if no address is announced on Layer 2. */
+/**
+ * Counts the Layer 2 addresses per probe result, from rows that `createProbeResultMerger` has processed. Returns null
+ * if no address is announced on Layer 2.
+ */
 export function lookSummary(reports: LookReports, services: readonly ServiceRow[]): LookSummary | null {
   const onLayer2 = services.filter(({ announcers }) => announcers?.some(({ protocol }) => protocol === 'layer2'))
   const checks = new Map(onLayer2.flatMap(({ addresses, check }) => addresses.map((ip) => [ip, check] as const)))

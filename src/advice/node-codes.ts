@@ -2,8 +2,8 @@
 import type { Finding } from './finding.ts'
 
 /**
- * What only a speaker can find wrong, on its own node. It says so in its ConfigurationState, in a condition with the type
- * `metallb.io/<code>`.
+ * Severity of each problem that only a speaker can detect on its node. The speaker reports it in its
+ * ConfigurationState, as a condition of type `metallb.io/<code>`.
  */
 export const NODE_CODES = {
   speakerUnreached: 'error',
@@ -33,8 +33,11 @@ export const NODE_CODES = {
 
 export type NodeCode = keyof typeof NODE_CODES
 
-/** The port of the member list is closed between live speakers. Speakers say so at once, and `status` shows it. */
+/**
+ * Finding codes that indicate a blocked memberlist port between live speakers. Speakers report them immediately, and
+ * `metallb status` shows them.
+ */
 export const TORN_CODES = ['ringTorn', 'speakerRelayed'] as const satisfies readonly NodeCode[]
 
-/** Before the code, in the type of a condition. */
+/** Prefix of the condition type `metallb.io/<code>`. */
 export const CONDITION_PREFIX = 'metallb.io/'

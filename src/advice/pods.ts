@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is behind a Service: who may get in, why its Pods are not ready, and whether they answer on its ports. */
+/** Diagnoses the backends of a Service: source range restrictions, Pods that are not ready, and closed target ports. */
 import { fieldAt, listAt, textAt, textsOf } from '../lib/unchecked.ts'
 import type { Node } from '../model/node.ts'
 import type { Labels } from '../model/selector.ts'
@@ -8,24 +8,25 @@ import type { Fact } from './explain-document.ts'
 import { type Finding, type Remedy, sentenceFor } from './finding.ts'
 import type { ServiceRow } from './status-document.ts'
 
-/** The little that is kept of a Pod. */
+/** The subset of a Pod's fields that backend diagnostics need. */
 export type PodSight = Readonly<{
   name: string
-  /** As its kubelet reports it; '' if it has none. */
+  /** The Pod IP as reported by the kubelet, or '' if it has none. */
   address: string
   isReady: boolean
-  /** Why a container does not run, such as `ImagePullBackOff`; '' if all run. */
+  /** Reason why a container is waiting, such as `ImagePullBackOff`, or '' if all containers are running. */
   waiting: string
-  /** What the scheduler says if it finds no node; '' if it has found one. */
+  /** The scheduler's message if the Pod is unschedulable, and '' otherwise. */
   unplaced: string
   nodeSelector: Labels
-  /** The TCP ports that its containers declare. */
+  /** The TCP ports that the Pod's containers declare. */
   ports: readonly Readonly<{ name: string; port: number }>[]
 }>
 
 /**
- * What ready Pods do with a connection to a targetPort. `undeclared`: no container has a port with this name. `silent`
- * tells nothing, since a NetworkPolicy may drop it. `instead`: another port, on which a Pod that refuses does answer.
+ * Result of a TCP probe of a targetPort on the ready Pods of a Service. `undeclared` means that no container has a port
+ * with this name. `silent` (timeout) is inconclusive, because a NetworkPolicy may drop the probe. `openPort` is another
+ * port on which a refusing Pod accepts connections.
  */
 export type PortSight = Readonly<{
   target: number | string
@@ -33,7 +34,10 @@ export type PortSight = Readonly<{
   instead?: number
 }>
 
-/** `isAll`: the selector matches no further Pods. */
+/**
+ * The Pods that a Service selects, and the probe results of its target ports. `isComplete` is true if the selector
+ * matches no further Pods.
+ */
 export type Backends = Readonly<{
   selector: Labels
   pods: readonly PodSight[]
@@ -44,7 +48,7 @@ export type Backends = Readonly<{
 const MOST_PORTS = 16
 const LONGEST_REASON = 200
 
-/** Reads a Pod as the API server has it. */
+/** Extracts a PodSummary from an unstructured Pod object. */
 export function podSightOf(pod: unknown): PodSight {
   const condition = (type: string) => listAt(pod, 'status', 'conditions').find((one) => textAt(one, 'type') === type)
   const states = ['initContainerStatuses', 'containerStatuses'].flatMap((field) => listAt(pod, 'status', field))
@@ -66,7 +70,10 @@ export function podSightOf(pod: unknown): PodSight {
   }
 }
 
-/** Why no Pod serves, and what mends it; '' if one is ready, or may be. */
+/**
+ * Explains why a Service has no ready Pod, and how to fix that. The message is '' if a Pod is ready or the Pod list is
+ * incomplete.
+ */
 export function whyUnready({ selector, pods, isAll }: Backends, nodes: Iterable<Node>): Remedy {
   if (!isAll || pods.some(({ isReady }) => isReady)) return { message: '', fix: '' }
   const pod = pods.find(({ unplaced, waiting }) => unplaced + waiting !== '') ?? pods[0]
@@ -92,7 +99,9 @@ export function whyUnready({ selector, pods, isAll }: Backends, nodes: Iterable<
   return { message: `${name} is Pending: ${list(cordoned)} ${verb} cordoned`, fix: `kubectl uncordon ${cordoned[0]}` }
 }
 
-/** Gives a Service without endpoints the reason of its Pods, in place of the general advice. */
+/**
+ * Replaces the generic hint in the status row of a Service without endpoints by the reason why its Pods are not ready.
+ */
 export function withPods(row: ServiceRow, behind: Backends | undefined, nodes: Iterable<Node>): ServiceRow {
   const why =
     behind && (row.code === 'noEndpoints' || row.code === 'noLocalEndpoints') ? whyUnready(behind, nodes) : null
@@ -118,7 +127,7 @@ function portFact({ target, answer, instead }: PortSight): Fact {
   )
 }
 
-/** The ports of a Service on which certainly no Pod answers. */
+/** Returns a finding for each targetPort of a Service on which definitely no Pod accepts connections. */
 export function portFindings(service: string, { ports }: Backends): readonly Finding[] {
   return ports.map(portFact).flatMap(({ holds, text: message }) => {
     const concerns = [`Service ${service}`]
@@ -126,7 +135,10 @@ export function portFindings(service: string, { ports }: Backends): readonly Fin
   })
 }
 
-/** What keeps clients out, but may be intended. `spec` is that of the Service. */
+/**
+ * Returns informational messages about settings that block clients but may be intentional: loadBalancerSourceRanges and
+ * refused target ports. `spec` is the Service's spec.
+ */
 export function remarksOn(spec: unknown, behind: Backends | undefined): readonly string[] {
   const ranges = listAt(spec, 'loadBalancerSourceRanges').map((range) => String(range).trim())
   const isLimited = ranges.length > 0 && !ranges.some((range) => range.endsWith('/0'))
@@ -139,7 +151,10 @@ export function remarksOn(spec: unknown, behind: Backends | undefined): readonly
   ]
 }
 
-/** For `explain`: how many Pods are ready, and what they do with each port. */
+/**
+ * Returns the `explain` facts about a Service's backends: the number of ready Pods, and the probe result of each target
+ * port.
+ */
 export function podFacts(behind: Backends, nodes: Iterable<Node>): readonly Fact[] {
   const { pods, isAll, ports } = behind
   const ready = pods.filter(({ isReady }) => isReady).length

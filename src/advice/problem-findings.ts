@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Problems of the configuration as findings, with the commands that mend them. */
+/** Converts configuration problems to findings, with the kubectl commands that fix them. */
 import type { KubeObject } from '../lib/object.ts'
 import { type Problem, sentenceOf } from '../lib/problem.ts'
 import { EXCLUDE_LABEL } from '../model/node.ts'
@@ -9,7 +9,7 @@ import type { Finding } from './finding.ts'
 import { withoutTaken } from './warnings/overlaps.ts'
 import { metallbObjects, type Subject } from './warnings/subject.ts'
 
-/** Leaves out the problems that need no action. */
+/** Converts configuration problems to findings with fix commands, omitting problems that need no action. */
 export function problemFindings(problems: Iterable<Problem>, subject: Subject): readonly Finding[] {
   return [...problems].flatMap((problem) => {
     const { code, severity, object } = problem
@@ -19,7 +19,7 @@ export function problemFindings(problems: Iterable<Problem>, subject: Subject): 
   })
 }
 
-/** Returns a command that mends a problem of the configuration; '' if the message says what to do. */
+/** Returns a kubectl command that fixes a configuration problem, or '' if the message explains what to do. */
 function commandFor(problem: Problem, subject: Subject): string {
   switch (problem.code) {
     case 'allNodesExcluded':
@@ -49,7 +49,10 @@ function selectorsOf({ spec }: KubeObject): readonly LabelSelector[] {
   return nodeSelectors
 }
 
-/** One selector of a list is enough, so each gets the conditions of those that only exclude. */
+/**
+ * Merges the expressions of exclusion-only selectors into every other selector. Selectors in a list are ORed, so an
+ * exclusion works only if each of them contains it.
+ */
 function joined(selectors: readonly LabelSelector[]): readonly LabelSelector[] {
   const excluding = selectors.filter(excludes)
   const others = selectors.filter((selector) => !excludes(selector))

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Changes that might give a Service an address, or a node that announces it. The smallest come first: those of the
- * Service itself, then those of the cluster. Nothing here knows whether one helps: the controller tries them.
+ * Generates candidate fixes for a Service that has no address or is not announced. The least invasive come first:
+ * changes to the Service, then changes to the cluster. The controller dry-runs each candidate to find out whether it
+ * helps.
  */
 
 import type { Ledger } from '../ipam/ledger.ts'
@@ -27,29 +28,32 @@ import { isVisibleTo } from '../model/tenancy.ts'
 import { namesOf } from '../model/wording.ts'
 import type { Edit } from './edit.ts'
 
-/** `caution`: what the user has to check first, as a sentence. */
+/** An object edit that may fix a Service. `caution` is a message about what the user must check before applying it. */
 export type Proposal = Edit & Readonly<{ caution?: string }>
 
 export type ServiceSituation = Readonly<{
   service: Service
   model: Model
-  /** What all other Services hold. */
+  /** The allocations of all other Services. */
   ledger: Ledger
-  /** The Service as the API has it. */
+  /** The Service object as stored in the API server. */
   object: KubeObject
-  /** The objects of the configuration, and its namespace. */
+  /** The configuration objects, followed by their namespace. */
   objects: readonly KubeObject[]
   namespace: string
 }>
 
-/** Addresses that a pool gets in addition: enough for some time, and few enough to be free. */
+/**
+ * Number of addresses by which a suggested fix extends a pool: enough to last a while, and few enough to be likely
+ * unused.
+ */
 const MORE_ADDRESSES = 8
 const MOST_MISSPELT = 3
 const MOST_NODES = 3
 const ADVERTISEMENTS: ReadonlySet<string> = new Set(['L2Advertisement', 'BGPAdvertisement'])
 const EXAMPLE_RANGE = '192.168.1.240-192.168.1.250'
 
-/** All proposals, the smallest first. */
+/** Yields all candidate fixes for a Service, least invasive first. */
 export function* proposalsFor(situation: ServiceSituation): Generator<Proposal> {
   yield* ofService(situation)
   yield* ofNodes(situation)
@@ -83,7 +87,7 @@ function* ofService({ object, service, model, ledger }: ServiceSituation): Gener
   if (service.externalTrafficPolicy === 'Local') yield set({ spec: { externalTrafficPolicy: 'Cluster' } }, caution)
 }
 
-/** Annotations of ours with their correct spelling. */
+/** Yields a candidate fix that corrects the key of each misspelled MetalLB annotation on a Service. */
 export function* corrections({ object, service }: Pick<ServiceSituation, 'object' | 'service'>): Generator<Proposal> {
   for (const { field, key } of unknownAnnotations(service, MOST_MISSPELT)) {
     const meant = meantBy(key)
@@ -95,15 +99,19 @@ export function* corrections({ object, service }: Pick<ServiceSituation, 'object
 
 type Annotations = Readonly<Record<string, string | null>>
 
-/** An older key counts while the current one is missing, so both go. */
+/**
+ * Builds a patch that removes an annotation under both its current and its legacy prefix, because the legacy key
+ * applies when the current one is absent.
+ */
 function removalOf({ annotations }: Service, name: AnnotationName): Annotations {
   const keys = [PREFIX, LEGACY_PREFIX].map((prefix) => prefix + name).filter((key) => Object.hasOwn(annotations, key))
   return Object.fromEntries(keys.map((key) => [key, null]))
 }
 
 /**
- * The sharing key of the Services that have a requested address; '' if they do not share it. The key of another namespace is
- * never proposed: the tenant would read it in the annotation, and only its owners can agree to share.
+ * Returns the sharing key of the Services that use the requested address, or '' if they do not share it. A key from
+ * another namespace is never suggested: the tenant would see it in the annotation, and only its owners can agree to
+ * share.
  */
 function sharingKeyThere(service: Service, ledger: Ledger): string {
   const { wanted, terms } = requestOf(service, ledger)
@@ -120,7 +128,10 @@ function* ofNodes({ objects, model }: ServiceSituation): Generator<Proposal> {
     yield { object, patch: { metadata: { labels: { [EXCLUDE_LABEL]: null } } } }
 }
 
-/** Restrictions of the advertisements that there are; a new one for a pool that has none. */
+/**
+ * Yields fixes that remove restrictions from existing advertisements, or create an advertisement for a pool that has
+ * none.
+ */
 function* ofAdvertisements({ service, objects, model, namespace }: ServiceSituation): Generator<Proposal> {
   const own = model.poolIndex.findAll(service.ingress.flatMap(({ ip }) => parseIp(ip) ?? []))
   const pools = own ? [own] : model.pools
@@ -138,7 +149,10 @@ function* ofAdvertisements({ service, objects, model, namespace }: ServiceSituat
   }
 }
 
-/** By BGP where that is how addresses are announced, else on Layer 2. */
+/**
+ * Builds an advertisement for a pool: a BGPAdvertisement if the cluster has BGP peers and no Layer 2 pools, and an
+ * L2Advertisement otherwise.
+ */
 function advertisementOf(
   pool: string,
   { objects, model, namespace }: Pick<ServiceSituation, 'objects' | 'model' | 'namespace'>,
@@ -146,7 +160,7 @@ function advertisementOf(
   const kind = model.peers.length > 0 && model.l2ByPool.size === 0 ? 'BGPAdvertisement' : 'L2Advertisement'
   const taken = new Set(objects.filter((object) => object.kind === kind).map(({ metadata }) => metadata.name))
   let name = pool
-  while (taken.has(name)) name += '-too' // kubectl apply would replace the other one
+  while (taken.has(name)) name += '-too' // kubectl apply would overwrite the existing object.
   return created(kind, name, { namespace, spec: { ipAddressPools: [pool] } })
 }
 
@@ -180,7 +194,10 @@ function* ofPools({ service, objects, model, namespace, ledger }: ServiceSituati
   }
 }
 
-/** The addresses that follow the pool, if none of them belongs to another pool or is taken. */
+/**
+ * Returns the address range that directly follows a pool, or null if one of its addresses belongs to another pool or is
+ * used by infrastructure.
+ */
 function rangeAfter({ blocks }: Pool, ledger: Ledger): string | null {
   const last = blocks.at(-1)?.range
   if (!last) return null

@@ -1,22 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is wrong with one Service, one node or one BGP session of the document `status`. */
+/** Derives findings from the Service, node and BGP session rows of the status response. */
 import { EXCLUDE_LABEL } from '../model/node.ts'
 import { podCure } from './cures.ts'
 import type { Finding } from './finding.ts'
 import { type NodeRow, type ServiceRow, type SessionRow, UNKNOWN_STATE } from './status-document.ts'
 
-/** For a Service with trouble. The code and the sentence are those of its condition. */
+/** Builds the finding for an unhealthy Service. The code and message are those of the Service's condition. */
 export function serviceFinding({ service, code, message, remedy }: ServiceRow): Finding {
   const known = { code: code ?? 'noIPAllocated', severity: 'error', concerns: [`Service ${service}`] } as const
   return { ...known, message: message || 'the leading controller has not given it an address yet', fix: '', ...remedy }
 }
 
-/** For running text, which is broken between any two words. The finding has the command. */
+/**
+ * Removes the fix command from the message of a Service's status row, because word wrapping would break the command.
+ * The finding still contains it.
+ */
 export function withoutCommand(row: ServiceRow): ServiceRow {
   return row.message === '' ? row : { ...row, message: serviceFinding(row).message }
 }
 
-/** Why the node cannot announce although it should; null if it can, or if somebody wants it so. */
+/**
+ * Returns a finding if a node that should announce addresses cannot. Returns null if it can, or if it is intentionally
+ * excluded.
+ */
 export function nodeFlaw(node: NodeRow): Finding | null {
   const flaw = (code: string, message: string, severity: Finding['severity'] = 'error'): Finding => {
     return { code, severity, message, fix: '', concerns: [`Node ${node.name}`] }
@@ -31,19 +37,22 @@ export function nodeFlaw(node: NodeRow): Finding | null {
   return flaw('speakerMissing', `no speaker runs, and the node has no Pod for one; ${cure}`, 'warning')
 }
 
-/** Null if the session is established. `ofNode` is the flaw of its node, which is the cause if nobody knows the state. */
+/**
+ * Returns a finding for a BGP session that is not established, and null otherwise. `nodeFinding` is the finding about
+ * the session's node, which is reported as the cause if the session state is unknown.
+ */
 export function sessionFinding(row: SessionRow, ofNode: Finding | null): Finding | null {
   const { node, peer, router, vrf, state, message } = row
   if (state === 'Established') return null
   const concerns = [`Node ${node}`, `BGPPeer ${peer}`]
   if (state === UNKNOWN_STATE && ofNode) return { ...ofNode, concerns }
-  // Without the state, which alternates between attempts to connect.
+  // The message omits the session state, which changes between connection attempts.
   const down = `the session with ${router}${vrf === '' ? '' : ` in VRF ${vrf}`} is ${state === UNKNOWN_STATE ? 'in an unknown state' : 'down'}`
   const why = message === '' ? 'check the BGPPeer, and the configuration of the router' : message
   return { code: 'noSession', severity: 'error', message: `${down}: ${why}`, fix: '', concerns }
 }
 
-/** Why a node announces nothing, where somebody wants that. */
+/** Returns the intentional reasons why a node announces nothing: it is excluded by label, being removed, or drained. */
 export function intentionsOf({ excluded, leaving, drained }: NodeRow): readonly string[] {
   return [
     ...(excluded ? ['is excluded by its label'] : []),
@@ -52,7 +61,7 @@ export function intentionsOf({ excluded, leaving, drained }: NodeRow): readonly 
   ]
 }
 
-/** Whether nothing keeps the node from announcing. */
+/** Reports whether nothing prevents a node from announcing addresses. */
 export function canAnnounce(row: NodeRow): boolean {
   return row.ready && row.speaker !== false && !row.networkUnavailable && intentionsOf(row).length === 0
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a stolen speaker can make of its reasons. */
+/** Tests `status.notAnnounced`, including entries that a compromised speaker could write. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { service } from '../../test/plan/sample-world.ts'
@@ -17,13 +17,13 @@ const COMMANDS = [
   { entry: { reason: 'noEndpoints', message: 'x: run kubectl uncordon a' }, command: '' },
 ]
 for (const { entry, command } of COMMANDS) {
-  test(`the suggested command depends only on a valid reason and node: ${JSON.stringify(entry)}`, () => {
+  test(`buildRemediation derives the command only from a validated reason and node: ${JSON.stringify(entry)}`, () => {
     const why = readSilence(parseNotAnnounced([{ ...entry, services: ['a/b'] }]).get('a/b'), service())
     assert.equal(why && buildRemedy(why).fix, command)
   })
 }
 
-test('readSilence restores the reason that the speaker wrote with placeholders', () => {
+test('expandNotAnnouncedEntry restores the reason that the speaker wrote with placeholders', () => {
   const web = service()
   const why = { reason: 'nodeLeaving', message: `a leaves, so ${web.key} is not announced`, nodes: ['a'] } as const
   const list = buildNotAnnounced(new Map([[web.key, toNotAnnouncedEntry(why, web)]]))
@@ -31,7 +31,7 @@ test('readSilence restores the reason that the speaker wrote with placeholders',
   assert.deepEqual(readSilence(parseNotAnnounced(list).get(web.key), web), why)
 })
 
-test('a speaker cannot hide trouble by saying that other clusters serve a Service that is not strict', () => {
+test('expandNotAnnouncedEntry ignores clusterWithdrawn unless the Service is single-active, so a speaker cannot hide an outage', () => {
   const services = [service(), service({ annotations: { [FLEET_PERMITS]: 'x' } })]
   const reasons = services.map(
     (one) => readSilence({ reason: 'clusterWithdrawn', message: 'others serve it' }, one)?.reason,

@@ -10,17 +10,25 @@ import type { AnnouncedService } from '../model/service.ts'
 import { SILENCE_REASONS } from '../plan/silence.ts'
 import { isIntended, type Unannounced } from '../plan/unannounced.ts'
 
-/** Those that speakers give. Only the leader may say `speakersForbidden`, whose command makes a namespace privileged. */
+/**
+ * The reasons that a speaker may report. Only the leading controller may report `speakersForbidden`, because its fix
+ * command makes a namespace privileged.
+ */
 const REASONS = [...SILENCE_REASONS, 'speakerSilent'] as const
 /** The node name becomes an argument of a suggested command, so it must not be a flag or contain shell syntax. */
 const NODE_NAME = /^\w[\w.-]{0,252}$/
 
 type Named = Pick<AnnouncedService, 'key' | 'ingress'>
 
-/** An entry of `status.notAnnounced` without its Services. `node` is the first node that the reason is about. */
+/**
+ * An entry of `status.notAnnounced` without its list of Services. `node` is the first node that the reason applies to.
+ */
 export type NotAnnouncedEntry = Readonly<{ reason: Unannounced['reason']; message: string; node?: string }>
 
-/** Returns the entry for a Service, with placeholders for its name and address. */
+/**
+ * Converts the reason why a Service is not announced to a `status.notAnnounced` entry, with placeholders for the
+ * Service's name and address.
+ */
 export function toNotAnnouncedEntry(
   { reason, message, nodes: [node] = [] }: Unannounced,
   service: Named,
@@ -29,12 +37,15 @@ export function toNotAnnouncedEntry(
   return { reason, message: sanitizeMessage(template), ...(node !== undefined && { node }) }
 }
 
-/** Builds `status.notAnnounced` from the entries by Service. */
+/** Builds `status.notAnnounced` from entries keyed by Service, grouping Services with identical entries. */
 export function buildNotAnnounced(entries: ReadonlyMap<string, NotAnnouncedEntry>): readonly Fields[] {
   return groupNames(entries, 'services')
 }
 
-/** Returns the entries by Service from an untrusted `status.notAnnounced`. Skips reasons that no speaker gives. */
+/**
+ * Parses an untrusted `status.notAnnounced` into entries keyed by Service. Skips reasons that speakers are not allowed
+ * to report.
+ */
 export function parseNotAnnounced(groups: readonly unknown[]): ReadonlyMap<string, NotAnnouncedEntry> {
   return parseNameGroups(groups, 'services', (group) => {
     const reason = REASONS.find((one) => one === textAt(group, 'reason'))
@@ -43,7 +54,10 @@ export function parseNotAnnounced(groups: readonly unknown[]): ReadonlyMap<strin
   })
 }
 
-/** Fills in the placeholders of an entry. Returns null without an entry, or if no honest speaker gives its reason for this Service. */
+/**
+ * Substitutes a Service's name and address into a `status.notAnnounced` entry. Returns null if there is no entry, or if
+ * a well-behaved speaker would never report its reason for this Service.
+ */
 export function readSilence(entry: NotAnnouncedEntry | undefined, service: AnnouncedService): Unannounced | null {
   if (!entry || (isIntended(entry.reason) && !needsPermit(service))) return null
   const { reason, node } = entry

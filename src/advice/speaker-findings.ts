@@ -9,15 +9,15 @@ import { type Fields, listAt, textAt } from '../lib/unchecked.ts'
 import { concerned, type Finding, UNREACHABLE_CAUSES } from './finding.ts'
 import { CONDITION_PREFIX, NODE_CODES, type NodeCode } from './node-codes.ts'
 
-/** The limits of `status.findings` in the CRD. */
+/** Size limits of `status.findings` in the ConfigurationState CRD. */
 export const MAX_FINDING_NAMES = 256
 const MAX_COMMAND_LENGTH = 1000
-/** A speaker names no more Services in the message of a finding. */
+/** Maximum number of Services that a speaker names in the message of a finding. */
 const MAX_CONCERNED_SERVICES = 3
 
 /**
- * The commands that a speaker may suggest, by code. A speaker may be compromised, and administrators run these commands, so
- * all others are dropped. No name in them can be a flag.
+ * Allowlist of the commands that a speaker may suggest, by finding code. All others are dropped, because a speaker may
+ * be compromised and administrators run these commands. The patterns keep names from being parsed as flags.
  */
 const ALLOWED_COMMANDS: Readonly<Partial<Record<NodeCode, RegExp>>> = {
   mtuDiffers: /^ip link set dev [\w.@-]+ mtu \d+$/,

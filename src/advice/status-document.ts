@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The document `status` (`/api/v1/status`): the whole cluster as the controller that answers knows it. `metallb status`
- * prints it, and the page draws it. It is plain JSON. Times are ISO 8601. `null` always means "not known here".
+ * Defines the JSON response of `/api/v1/status`: the state of the whole cluster as seen by the controller that serves
+ * the request. `metallb status` prints it, and the web UI renders it. Times are ISO 8601, and `null` always means that
+ * this controller does not know the value.
  *
- * Lists have those with trouble first, and are then sorted by name.
+ * Lists are sorted with unhealthy entries first, then by name.
  */
 
 import type { Problem } from '../lib/problem.ts'
@@ -12,66 +13,77 @@ import type { Finding, Remedy } from './finding.ts'
 
 export type StatusDocument = Overview &
   Readonly<{
-    /** All that has to be mended, each cause once. `doctor` and `explain` show the same findings. */
+    /** All problems, deduplicated by root cause. `doctor` and `explain` show the same findings. */
     findings: readonly Finding[]
-    /** Why some checks were not possible. */
+    /** Reasons why some checks could not run. */
     unchecked: readonly string[]
   }>
 
-/** The state of the cluster, before it is judged. */
+/** The state of the cluster's nodes, pools, Services and BGP sessions, before diagnostic checks are run on it. */
 export type Overview = Readonly<{
-  /** When the document was made. */
+  /** Time at which the response was generated. */
   at: string
-  /** Version of the controller that answers. */
+  /** Version of the controller that served the request. */
   version: string
-  /** Whether the controller that answers leads. Another one does not know who announces what. */
+  /**
+   * Whether the controller that served the request is the leader. Other replicas do not know which nodes announce which
+   * Services.
+   */
   leads: boolean
-  /** Name of the leading controller's Pod, or its host name; null without a leader, and without Kubernetes. */
+  /**
+   * Pod name or host name of the leading controller. It is null if there is no leader, or when running without
+   * Kubernetes.
+   */
   leader: string | null
-  /** Whether there are valid pools; without them nothing is decided. */
+  /** Whether valid pools exist. Without them the controller makes no allocation decisions. */
   configured: boolean
-  /** Parts of the configuration that stay as they were, because of an error. */
+  /** Configuration sections for which the last valid version stays in use because of an error. */
   heldBack: readonly HeldBackPart[]
-  /** Warnings about the configuration, and errors that hold nothing back. */
+  /** Configuration warnings, and errors that do not make a section stale. */
   warnings: readonly Problem[]
   nodes: readonly NodeRow[]
   pools: readonly PoolRow[]
-  /** Reserved addresses, then kept ones; absent if there are none. */
+  /** Reserved addresses followed by retained addresses; absent if there are none. */
   promised?: readonly PromisedRow[]
   /** All Services of type LoadBalancer that this load balancer handles. */
   services: readonly ServiceRow[]
   /** BGP sessions, as the speakers report them. */
   sessions: readonly SessionRow[] | null
-  /** Addresses that a station outside the cluster claims as well, in the last minutes. */
+  /** Addresses that a host outside the cluster has also claimed in the last few minutes. */
   conflicts: readonly ConflictRow[] | null
-  /** What the speakers hear when they ask the links for the addresses; absent if none is announced on Layer 2. */
+  /** Results of the speakers' ARP/NDP probes; absent if no address is announced on Layer 2. */
   look?: LookSummary
-  /** The search for open connections; absent if it is not switched on. */
+  /** Connection forwarding status; absent if the feature is disabled. */
   connections?: ConnectionsSummary
-  /** Services that several clusters share; empty if no Service here is one of them. */
+  /** Services that span several clusters; empty if no Service in this cluster does. */
   globalServices: readonly GlobalServiceRow[] | null
 }>
 
-/** Numbers of addresses, up to five minutes old; what is wrong is told at once. */
+/**
+ * Number of addresses per L2 probe result. The counts may be up to five minutes old, but failures are reported
+ * immediately.
+ */
 export type LookSummary = Readonly<{
-  /** Another node hears the owner's answer, and no other. */
+  /** Addresses for which another node received a reply from the owner and from no other host. */
   seen: number
   wrong: number
   unchecked: number
-  /** No other speaker of ours hears the owner's node, so only strangers were asked for. */
+  /**
+   * Addresses whose owner's node no other speaker receives replies from, so the probe only checked for external hosts.
+   */
   inside: number
-  /** Sentences about machines that answer for many addresses. */
+  /** Messages about hosts that reply for many addresses (proxy ARP). */
   warnings: readonly string[]
 }>
 
-/** The results of the second look in words. */
+/** Human-readable labels of the L2 probe results. */
 export const CHECK_WORDS = {
   seen: 'seen from outside',
   unchecked: 'not checked yet',
   inside: 'not checked from outside',
 } as const
 
-/** `3 seen from outside, 1 not checked yet`. */
+/** Formats the L2 probe counts, such as `3 seen from outside, 1 not checked yet`. */
 export function lookText({ seen, wrong, unchecked, inside }: LookSummary): string {
   const parts = { [CHECK_WORDS.seen]: seen, wrong, [CHECK_WORDS.unchecked]: unchecked, [CHECK_WORDS.inside]: inside }
   return Object.entries(parts)
@@ -80,99 +92,105 @@ export function lookText({ seen, wrong, unchecked, inside }: LookSummary): strin
 }
 
 export type ConnectionsSummary = Readonly<{
-  /** Connections that were found on another node, since the nodes have their rules. Up to ten seconds old. */
+  /**
+   * Number of connections forwarded to another node since the nodes installed their rules. It may be up to ten seconds
+   * old.
+   */
   found: number
-  /** The number of nodes that search. */
+  /** Number of nodes with connection forwarding enabled. */
   searching: number
-  /** The nodes with a speaker that do not. */
+  /** Nodes that run a speaker but do not forward connections. */
   without: readonly string[]
-  /** Those of them whose speaker runs without `--connections=find`. */
+  /** The subset of `without` whose speaker is not configured for connection forwarding. */
   unaware: readonly string[]
 }>
 
-/** `kept on 3 of 3 nodes, 12 found on another node`. */
+/** Formats the connection forwarding summary, such as `kept on 3 of 3 nodes, 12 found on another node`. */
 export function connectionsText({ found, searching, without }: ConnectionsSummary): string {
   return `kept on ${searching} of ${searching + without.length} nodes, ${found} found on another node`
 }
 
 export type HeldBackPart = Readonly<{
   part: ModelPart
-  /** The nodes on which it is held back; null: all. */
+  /** The nodes on which the section is stale, or null for all nodes. */
   nodes: readonly string[] | null
-  /** One sentence, such as "the pools stay as they were, because of an error". */
+  /** Human-readable summary of which section is stale because of an error. */
   message: string
-  /** The errors that hold it back. */
+  /** The errors that prevent the section from being applied. */
   errors: readonly Problem[]
 }>
 
 export type NodeRow = Readonly<{
   name: string
-  /** Whether Kubernetes hears from the node. */
+  /** Whether the node still reports to Kubernetes. */
   ready: boolean
-  /** Whether a speaker runs there. */
+  /** Whether a speaker runs on the node. */
   speaker: boolean | null
-  /** Present if the speaker's Pod does not run: its state, such as `ImagePullBackOff`. */
+  /** State of the speaker Pod, such as `ImagePullBackOff`. Present only if the Pod is not running. */
   pod?: string
-  /** It carries the label exclude-from-external-load-balancers, and the label counts. */
+  /** Whether the node has the exclude-from-external-load-balancers label, and the label is honored. */
   excluded: boolean
-  /** The node is about to go, so that its routes are drained. */
+  /** Set if the node is being deleted or shut down, in which case its routes are drained. */
   leaving: 'deleted' | 'shuttingDown' | null
-  /** It hands over what it announces: the value of its annotation metallb.io/drain, or `cordoned`; null: it does not. */
+  /**
+   * Why the node is handing over its announcements: the value of its metallb.io/drain annotation, or `cordoned`. It is
+   * null if the node is not drained.
+   */
   drained: string | null
-  /** Condition NetworkUnavailable. */
+  /** Whether the node has the NetworkUnavailable condition. */
   networkUnavailable: boolean
   /** Present if the node is not ready and has the taint out-of-service. */
   outOfService?: true
   /** The internal addresses of the node. */
   addresses: readonly string[]
-  /** Number of Services that it answers for on Layer 2, and that it sends routes for. */
+  /** Number of Services that the node announces, per protocol. */
   announces: Readonly<Record<AnnouncedBy['protocol'], number>> | null
 }>
 
 export type PoolRow = Readonly<{
   name: string
-  /** Ranges and prefixes as the IPAddressPool has them. */
+  /** Ranges and CIDRs as written in the IPAddressPool. */
   addresses: readonly string[]
-  /** Whether Services that name no pool get addresses from it. */
+  /** Whether Services that request no pool can get addresses from this pool. */
   autoAssign: boolean
   /** IPv4 addresses that end with .0 and .255 are never assigned. */
   avoidBuggyIps: boolean
-  /** Null: the pool has no addresses of this family. */
+  /** IPv4 utilization, or null if the pool has no addresses of this family. */
   ipv4: PoolFill | null
   ipv6: PoolFill | null
-  /** The addresses that new Services get next, up to three of each family. Only the leader knows them. */
+  /** The next addresses to be allocated, up to three per family. Only the leader knows them. */
   next?: readonly string[]
 }>
 
-/** An AddressReservation, or the addresses that are kept for a deleted Service. */
+/** Status row for an AddressReservation, or for the addresses retained for a deleted Service. */
 export type PromisedRow = Readonly<{
   /** Name of the AddressReservation. */
   name: string
   addresses: readonly string[]
-  /** For whom, and until when: `kept for shop/web until …`. */
+  /** Describes which Service the addresses are held for, and until when. */
   what: string
-  /** Why the reservation cannot be used; '' if it can. */
+  /** Why the reservation cannot be used, or '' if it is valid. */
   refusal: string
 }>
 
 export type PoolFill = Readonly<{
-  /** Addresses in use. A shared one counts once. */
+  /** Number of addresses in use. A shared address is counted once. */
   used: number
-  /** Null: more than can ever be used. */
+  /** Number of addresses in the pool, or null if there are more than can ever be used. */
   total: number | null
 }>
 
-/** `3 of 10 IPv4 addresses in use`. */
+/** Formats a pool's utilization, such as `3 of 10 IPv4 addresses in use`. */
 export function fillText({ used, total }: PoolFill, family: string): string {
   return `${used}${total === null ? '' : ` of ${total}`} ${family} addresses in use`
 }
 
-/** `the next free addresses are …`; '' if none is known. */
+/** Formats a pool's next free addresses as `the next free addresses are …`. Returns '' if none is known. */
 export function nextText({ next = [] }: Pick<PoolRow, 'next'>): string {
   return next.length === 0 ? '' : `the next free address${next.length === 1 ? ' is' : 'es are'} ${next.join(', ')}`
 }
 
-/** Those with trouble first. */
+/** The states of a Service in the status response, unhealthy states first. */
 export const SERVICE_STATES = [
   'pending',
   'taken',
@@ -185,44 +203,47 @@ export const SERVICE_STATES = [
 ] as const
 
 /**
+ * State of a Service in the status response.
  * - `pending`: it has no address.
- * - `taken`: it has the address of a node, a gateway, a name server or a network.
- * - `silent`: it has an address, and no node announces it.
- * - `disputed`: another node or another machine answers for its address on Layer 2.
- * - `elsewhere`: it has an address, and this cluster has withdrawn its routes, because other clusters serve it.
- * - `refused`: it keeps its address, but what it asks for now was refused.
- * - `assigned`: it has an address. Whether a node announces it is not known, or not yet.
+ * - `taken`: its address belongs to a node, a gateway, a name server or a network.
+ * - `silent`: it has an address, but no node announces it.
+ * - `disputed`: another node or an external host replies for its address on Layer 2.
+ * - `elsewhere`: it has an address, but this cluster has withdrawn its routes because other clusters serve it.
+ * - `refused`: it keeps its address, but its current request was rejected.
+ * - `assigned`: it has an address, and it is not known (yet) whether a node announces it.
  * - `announced`: at least one node announces it.
  */
 export type ServiceState = (typeof SERVICE_STATES)[number]
 
 export type ServiceRow = Readonly<{
-  /** `namespace/name` */
+  /** The Service's `namespace/name`. */
   service: string
   state: ServiceState
   addresses: readonly string[]
   pool: string | null
-  /** Code of docs/errors.md; null if nothing is wrong. */
+  /** Error code (see docs/errors.md), or null if the Service is healthy. */
   code: string | null
-  /** The sentence that belongs to the code, as in the Service's conditions; '' if nothing is wrong. */
+  /** The message for `code`, as in the Service's conditions, or '' if the Service is healthy. */
   message: string
-  /** `message` without its advice, if a speaker has reported it. */
+  /** `message` without the remediation hint. Present if a speaker reported the problem. */
   cause?: string
-  /** `message` as text and command; absent if it has no command. */
+  /** `message` split into text and fix command; absent if it contains no command. */
   remedy?: Remedy
-  /** Since when it is in this state, if its conditions say so. */
+  /** Time at which the Service entered this state, if its conditions record it. */
   since: string | null
-  /** What keeps clients out, but may be intended; absent if nothing does. */
+  /** Informational notes about settings that block clients but may be intentional; absent if there are none. */
   remarks?: readonly string[]
-  /** On Layer 2: whether another node has heard the owner's answer (LookSummary). Absent if the answers are wrong. */
+  /** L2 probe result of a Layer 2 Service (see L2ProbeSummary); absent if the probe failed. */
   check?: 'seen' | 'unchecked' | 'inside'
-  /** Who announces it. Empty: nobody. */
+  /** The speakers that announce the Service; empty if none does. */
   announcers: readonly AnnouncedBy[] | null
 }>
 
 const MOST_REMARKS = 8
 
-/** The remarks on these Services, each once, after the names of the Services. */
+/**
+ * Returns the deduplicated informational notes of the given Services, each prefixed with the Services it applies to.
+ */
 export function remarksIn(rows: readonly ServiceRow[]): readonly string[] {
   const all = rows.flatMap(({ service, remarks = [] }) => remarks.map((remark) => ({ service, remark })))
   const lines = Array.from(
@@ -235,24 +256,26 @@ export function remarksIn(rows: readonly ServiceRow[]): readonly string[] {
   return left > 0 ? [...lines.slice(0, MOST_REMARKS), `and ${left} more remarks: status -o json has all`] : lines
 }
 
-/** Whether somebody has to do something about this Service. */
+/** Reports whether a Service is in a state that requires user action. */
 export function isTrouble({ state }: Pick<ServiceRow, 'state'>): boolean {
   return ['pending', 'taken', 'silent', 'disputed', 'refused'].includes(state)
 }
 
-/** A GlobalService, as the fleet controller of this cluster sees it. */
+/** Status row for a GlobalService, as seen by this cluster's fleet controller. */
 export type GlobalServiceRow = Readonly<{
-  /** `namespace/name` */
+  /** The GlobalService's `namespace/name`. */
   service: string
-  /** The address that the clusters share; '' if each has its own. */
+  /** The address that the clusters share, or '' if each cluster has a separate one. */
   address: string
-  /** The clusters that clients reach, with commas between them; '' if none, or if no fleet controller says so. */
+  /**
+   * Comma-separated names of the clusters that receive traffic, or '' if none does or no fleet controller reports it.
+   */
   traffic: string
-  /** Why these, in a sentence; '' if no fleet controller says so. */
+  /** Explains why these clusters receive the traffic, or '' if no fleet controller reports it. */
   message: string
 }>
 
-/** The state of a session whose speaker cannot report it any more. */
+/** State shown for a BGP session whose speaker can no longer report it. */
 export const UNKNOWN_STATE = 'Unknown'
 
 export type SessionRow = Readonly<{
@@ -261,36 +284,39 @@ export type SessionRow = Readonly<{
   peer: string
   /** Address of the router, or the interface to it. */
   router: string
-  /** '' for the default one. */
+  /** Name of the VRF, or '' for the default VRF. */
   vrf: string
-  /** `Established`, or the state in which it is instead. */
+  /** BGP session state, such as `Established`. */
   state: string
-  /** `up`, `down`, or `N/A` without BFD. */
+  /** BFD state: `up`, `down`, or `N/A` without BFD. */
   bfd: string
-  /** Why the session is down, as far as the speaker knows. If it is up: what was left out or is lacking, or ''. */
+  /**
+   * Why the session is down, as far as the speaker knows. For an established session, it describes anything omitted or
+   * missing, or is ''.
+   */
   message: string
 }>
 
 export type ConflictRow = Readonly<{
-  /** `namespace/name` of the Service whose address it is. */
+  /** `namespace/name` of the Service that owns the address. */
   service: string
   /** The address that another host claims. */
   address: string
-  /** Which station claims which address, on which node and interface. */
+  /** Describes which host claims which address, and the node and interface that observed it. */
   message: string
   since: string | null
   lastSeen: string | null
 }>
 
-/** The document `moves` (`/api/v1/moves`): which nodes began to announce which Services, the latest first. */
+/** Response of `/api/v1/moves`: which nodes started to announce which Services, newest first. */
 export type MovesDocument = Readonly<{
   at: string
   version: string
-  /** As far back as the API server keeps events, which is an hour by default. */
+  /** The moves within the API server's Event retention period, which is one hour by default. */
   moves: readonly MoveRow[] | null
 }>
 
 export type MoveRow = Readonly<{ at: string; service: string; node: string; protocol: AnnouncedBy['protocol'] }>
 
-/** A speaker that says that it announces a Service, by its node. */
+/** A node whose speaker reports that it announces a Service, and the protocol it uses. */
 export type AnnouncedBy = Readonly<{ node: string; protocol: 'layer2' | 'bgp' }>

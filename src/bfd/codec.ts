@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * BFD control packets (RFC 5880 §4.1), without authentication section:
+ * Encodes and decodes BFD control packets (RFC 5880 §4.1). The authentication section is not supported.
  *
- *     0                   1                   2                   3
- *     0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1
- *    +-----+---------+---+-+-+-+-+-+-+---------------+---------------+
- *    |Vers |  Diag   |Sta|P|F|C|A|D|M|  Detect Mult  |    Length     |
- *    +-----+---------+---+-+-+-+-+-+-+---------------+---------------+
- *    |                       My Discriminator                        |
- *    |                      Your Discriminator                       |
- *    |                    Desired Min TX Interval                    |
- *    |                   Required Min RX Interval                    |
- *    |                 Required Min Echo RX Interval                 |
- *    +---------------------------------------------------------------+
+ *      0                   1                   2                   3
+ *      0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1
+ *     +-----+---------+---+-+-+-+-+-+-+---------------+---------------+
+ *     |Vers |  Diag   |Sta|P|F|C|A|D|M|  Detect Mult  |    Length     |
+ *     +-----+---------+---+-+-+-+-+-+-+---------------+---------------+
+ *     |                       My Discriminator                        |
+ *     |                      Your Discriminator                       |
+ *     |                    Desired Min TX Interval                    |
+ *     |                   Required Min RX Interval                    |
+ *     |                 Required Min Echo RX Interval                 |
+ *     +---------------------------------------------------------------+
  *
- * Intervals are microseconds, here as on the wire.
+ * Intervals are in microseconds, both in this module and on the wire.
  */
 export const CONTROL_BYTES = 24
-/** The least length of a packet with the A bit. */
+/** Minimum length in bytes of a BFD control packet with the Authentication Present (A) bit set. */
 const AUTHENTICATED_BYTES = 26
 const VERSION = 1
 const POLL = 0x20
@@ -41,7 +41,7 @@ const DIAGS = [
   'adminDown',
   'reverseConcatenatedPathDown',
 ] as const
-/** `reserved` is any other code; we never send it. */
+/** BFD diagnostic code (RFC 5880 §4.1). `reserved` stands for any undefined code and is never sent. */
 export type Diag = (typeof DIAGS)[number] | 'reserved'
 
 export type ControlPacket = Readonly<{
@@ -52,7 +52,10 @@ export type ControlPacket = Readonly<{
   controlPlaneIndependent: boolean
   demand: boolean
   detectMult: number
-  /** Discriminators: the sender's, and ours as the sender knows it; 0: the sender does not know it. */
+  /**
+   * My Discriminator identifies the session at the sender. Your Discriminator (`yourId`) identifies it at the receiver,
+   * and is 0 if the sender has not learned it yet.
+   */
   myId: number
   yourId: number
   desiredMinTxUs: number
@@ -60,7 +63,7 @@ export type ControlPacket = Readonly<{
   requiredMinEchoRxUs: number
 }>
 
-/** Why a packet is invalid for every session (§6.8.6), in the order of the checks. */
+/** Reasons for discarding a BFD control packet regardless of session state (RFC 5880 §6.8.6), in validation order. */
 export const MALFORMATIONS = [
   'truncated',
   'version',
@@ -75,7 +78,10 @@ export const MALFORMATIONS = [
 export type Malformation = (typeof MALFORMATIONS)[number]
 type Malformed = Readonly<{ malformed: Malformation }>
 
-/** Decodes the payload of a datagram. Bytes after the packet's own length are ignored. Accepts any bytes. */
+/**
+ * Decodes a UDP payload as a BFD control packet, or returns the reason why it is malformed. Ignores bytes beyond the
+ * Length field and never throws.
+ */
 export function decode(bytes: Uint8Array): ControlPacket | Malformed {
   if (bytes.length < CONTROL_BYTES) return { malformed: 'truncated' }
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
@@ -98,7 +104,7 @@ export function decode(bytes: Uint8Array): ControlPacket | Malformed {
   return malformed === null ? packet : { malformed }
 }
 
-/** The checks of §6.8.6 that need no session. */
+/** Applies the reception checks of RFC 5880 §6.8.6 that need no session state. Returns the first failure, or null. */
 function flawOf(packet: ControlPacket, view: DataView): Malformation | null {
   const [flags, length] = [view.getUint8(1), view.getUint8(3)]
   if (view.getUint8(0) >> 5 !== VERSION) return 'version'
@@ -107,13 +113,13 @@ function flawOf(packet: ControlPacket, view: DataView): Malformation | null {
   if (packet.detectMult === 0) return 'detectMult'
   if ((flags & MULTIPOINT) !== 0) return 'multipoint'
   if (packet.myId === 0) return 'myDiscriminator'
-  // A peer in state Init or Up has received a packet from us, and knows our discriminator.
+  // A peer in state Init or Up has received a packet from us, so it must know our discriminator.
   if (packet.yourId === 0 && (packet.state === 'Init' || packet.state === 'Up')) return 'yourDiscriminator'
   if ((flags & AUTHENTICATED) !== 0) return 'authentication'
-  return packet.poll && packet.final ? 'pollAndFinal' : null // §4.1: F: … MUST NOT be set with P
+  return packet.poll && packet.final ? 'pollAndFinal' : null // RFC 5880 §4.1: F MUST NOT be set together with P.
 }
 
-/** Encodes a packet, in 24 bytes. */
+/** Encodes a BFD control packet into its 24-byte wire format. */
 export function encode(packet: ControlPacket): Uint8Array {
   const bytes = new Uint8Array(CONTROL_BYTES)
   const view = new DataView(bytes.buffer)
@@ -132,7 +138,10 @@ export function encode(packet: ControlPacket): Uint8Array {
   return bytes
 }
 
-/** A copy of the packet without the poll and final bits, as the sender repeats it without a poll sequence. */
+/**
+ * Returns a copy of an encoded BFD control packet with the Poll and Final bits cleared, which is what the sender
+ * transmits periodically outside a poll sequence.
+ */
 export function withoutPoll(bytes: Uint8Array): Uint8Array {
   const copy = Uint8Array.from(bytes)
   copy[1] = (copy[1] ?? 0) & ~(POLL | FINAL)

@@ -38,7 +38,8 @@ const packet = (state: BfdState, fields: Partial<ControlPacket> = {}): BfdEvent 
 })
 const STATES = ['AdminDown', 'Down', 'Init', 'Up'] as const
 
-// RFC 5880 §6.8.6 in full. Row: our state; columns: the peer says AdminDown, Down, Init, Up.
+// The full transition table of RFC 5880 §6.8.6. Rows are local states; columns are the received states AdminDown, Down,
+// Init and Up.
 const MATRIX: [BfdState, [BfdState, BfdState, BfdState, BfdState]][] = [
   ['AdminDown', ['AdminDown', 'AdminDown', 'AdminDown', 'AdminDown']],
   ['Down', ['Down', 'Init', 'Up', 'Down']],
@@ -47,13 +48,14 @@ const MATRIX: [BfdState, [BfdState, BfdState, BfdState, BfdState]][] = [
 ]
 for (const [ours, row] of MATRIX) {
   for (const [column, said] of STATES.entries()) {
-    test(`${ours}, peer says ${said}: ${row[column]}`, () => {
+    test(`BFD FSM in state ${ours} receives state ${said}: next state is ${row[column]}`, () => {
       assert.equal(step(session(ours), packet(said))[0].state, row[column])
     })
   }
 }
 
-// §6.8.4 and §6.8.16 in full. Row: our state; columns: detection time expired, switched off, switched on.
+// The full transition table of RFC 5880 §6.8.4 and §6.8.16. Rows are local states; columns are detection time expiry,
+// administrative disable and administrative enable.
 const OTHERS: [BfdState, [BfdState, BfdState, BfdState]][] = [
   ['AdminDown', ['AdminDown', 'AdminDown', 'Down']],
   ['Down', ['Down', 'AdminDown', 'Down']],
@@ -67,13 +69,14 @@ const EVENTS: BfdEvent[] = [
 ]
 for (const [ours, row] of OTHERS) {
   for (const [column, event] of EVENTS.entries()) {
-    test(`${ours}, ${JSON.stringify(event)}: ${row[column]}`, () => {
+    test(`BFD FSM in state ${ours} handles event ${JSON.stringify(event)}: next state is ${row[column]}`, () => {
       assert.equal(step(session(ours), event)[0].state, row[column])
     })
   }
 }
 
-// What the peer says with our discriminator (1) and its own (7), without ours, and with another one than before.
+// Received packets with matching discriminators (local 1, remote 7), without the local discriminator, and with a
+// changed remote discriminator.
 const PROOFS: [BfdState, BfdState, { yourId?: number; myId?: number }, boolean][] = [
   ['Up', 'Down', {}, true],
   ['Up', 'Down', { yourId: 0 }, false],
@@ -88,7 +91,7 @@ const PROOFS: [BfdState, BfdState, { yourId?: number; myId?: number }, boolean][
   ['Down', 'Down', { yourId: 0 }, true],
 ]
 for (const [ours, said, fields, expected] of PROOFS) {
-  test(`${ours}, ${said} with ${JSON.stringify(fields)}: ${expected ? 'counts' : 'may be from anybody'}`, () => {
+  test(`BFD spoofing check in state ${ours}, received state ${said} with ${JSON.stringify(fields)}: packet ${expected ? 'counts' : 'may be spoofed'}`, () => {
     const event = packet(said, fields)
     assert.equal(event.type === 'packet' && isProven(session(ours), event.packet), expected)
   })
@@ -98,113 +101,125 @@ const forgotten = { remoteId: 0, remote: null, remoteState: 'Down' } as const
 const faster: BfdTimers = { ...timers, desiredMinTxUs: 50 * MS }
 const echo: Role = { passive: false, echoUs: 50 * MS }
 const inviting: Remote = { ...theirs, requiredMinEchoRxUs: 20 * MS }
-/** The announced timers while echoes run. */
+/** Timers advertised while the echo function is active. */
 const slowed: BfdTimers = { ...timers, requiredMinRxUs: 1000 * MS }
 const CASES: [string, BfdVariables, BfdEvent, BfdVariables, boolean][] = [
-  ['a packet that says the same changes nothing', session('Up'), packet('Up'), session('Up'), false],
+  ['BFD FSM is unchanged by a repeated packet', session('Up'), packet('Up'), session('Up'), false],
   [
-    'what the peer says of its timers is kept',
+    'BFD FSM records the timers that the peer advertises',
     session('Up'),
     packet('Up', { detectMult: 9, desiredMinTxUs: 5 }),
     session('Up', { remote: { ...theirs, detectMult: 9, desiredMinTxUs: 5 } }),
     false,
   ],
-  ['a poll is answered', session('Up'), packet('Up', { poll: true }), session('Up'), true],
+  ['BFD FSM answers a Poll', session('Up'), packet('Up', { poll: true }), session('Up'), true],
   [
-    'the first word of a peer takes us to Init',
+    "BFD FSM moves to Init on the peer's first packet",
     initialSession(1, timers),
     packet('Down', { yourId: 0 }),
     session('Init', { remoteState: 'Down' }),
     false,
   ],
   [
-    'who comes Up asks by a poll to be faster',
+    'BFD FSM starts a poll sequence on reaching Up, to speed up transmission',
     session('Init'),
     packet('Up', { poll: true }),
     session('Up', { polling: true }),
     true,
   ],
-  ['the answer ends the poll', session('Up', { polling: true }), packet('Up', { final: true }), session('Up'), false],
   [
-    'another packet does not end it',
+    'BFD FSM ends the poll sequence on a Final',
+    session('Up', { polling: true }),
+    packet('Up', { final: true }),
+    session('Up'),
+    false,
+  ],
+  [
+    'BFD FSM keeps polling after a packet without the Final bit',
     session('Up', { polling: true, earlier: timers }),
     packet('Up'),
     session('Up', { polling: true, earlier: timers }),
     false,
   ],
   [
-    'a peer that goes Down takes the session down, and ends our poll',
+    'BFD FSM goes Down and stops polling when the peer signals Down',
     session('Up', { polling: true }),
     packet('Down'),
     session('Down', { diag: 'neighborDown', remoteState: 'Down' }),
     false,
   ],
   [
-    'a peer that is switched off takes the session down',
+    'BFD FSM goes Down when the peer signals AdminDown',
     session('Up'),
     packet('AdminDown', { diag: 'adminDown' }),
     session('Down', { diag: 'neighborDown', remoteState: 'AdminDown', remote: { ...theirs, diag: 'adminDown' } }),
     false,
   ],
   [
-    'silence takes the session down and forgets the peer',
+    'BFD FSM goes Down and clears the remote state when the detection time expires',
     session('Up'),
     { type: 'detectExpired' },
     session('Down', { diag: 'timeExpired', ...forgotten }),
     false,
   ],
   [
-    'silence while Down forgets the peer, and no more',
+    'BFD FSM only clears the remote state when the detection time expires in state Down',
     session('Down', { diag: 'neighborDown' }),
     { type: 'detectExpired' },
     session('Down', { diag: 'neighborDown', ...forgotten }),
     false,
   ],
   [
-    'switching off is reported',
+    'BFD FSM enters AdminDown with the matching diagnostic when disabled',
     session('Up'),
     { type: 'admin', enabled: false },
     session('AdminDown', { diag: 'adminDown', remoteState: 'Up' }),
     false,
   ],
   [
-    'switched off it does not even answer polls',
+    'BFD FSM does not answer a Poll in state AdminDown',
     session('AdminDown'),
     packet('Up', { poll: true }),
     session('AdminDown'),
     false,
   ],
-  ['switching on twice is harmless', session('Up'), { type: 'admin', enabled: true }, session('Up'), false],
   [
-    'other intervals while Up are agreed on by a poll; the earlier ones are kept until then',
+    'BFD FSM ignores enabling a session that is already enabled',
+    session('Up'),
+    { type: 'admin', enabled: true },
+    session('Up'),
+    false,
+  ],
+  [
+    'BFD FSM negotiates changed intervals with a poll sequence while Up, keeping the previous timers meanwhile',
     session('Up'),
     { type: 'configure', timers: faster },
     session('Up', { timers: faster, polling: true, earlier: timers }),
     false,
   ],
   [
-    'a second change before the answer keeps those that the peer knows',
+    'BFD FSM keeps the last acknowledged timers if the intervals change again before the Final',
     session('Up', { timers: faster, polling: true, earlier: timers }),
     { type: 'configure', timers: { ...faster, requiredMinRxUs: 1 } },
     session('Up', { timers: { ...faster, requiredMinRxUs: 1 }, polling: true, earlier: timers }),
     false,
   ],
   [
-    'another multiplier needs no poll',
+    'BFD FSM changes the detect multiplier without a poll sequence',
     session('Up'),
     { type: 'configure', timers: { ...timers, detectMult: 9 } },
     session('Up', { timers: { ...timers, detectMult: 9 } }),
     false,
   ],
   [
-    'other intervals while Down need no poll',
+    'BFD FSM changes intervals without a poll sequence while Down',
     session('Down'),
     { type: 'configure', timers: faster },
     session('Down', { timers: faster }),
     false,
   ],
   [
-    'what else the peer says is kept: C bit, D bit, its reason and its echoes',
+    "BFD FSM records the peer's C bit, D bit, diagnostic and echo interval",
     session('Up'),
     packet('Up', { controlPlaneIndependent: true, demand: true, diag: 'pathDown', requiredMinEchoRxUs: 5 }),
     session('Up', {
@@ -213,63 +228,63 @@ const CASES: [string, BfdVariables, BfdEvent, BfdVariables, boolean][] = [
     false,
   ],
   [
-    'once the peer invites echoes, that it may send less is agreed on by a poll',
+    "BFD FSM polls to lower the peer's transmit rate once the peer accepts echo packets",
     session('Up', { role: echo }),
     packet('Up', { ...inviting }),
     session('Up', { role: echo, remote: inviting, polling: true, earlier: timers }),
     false,
   ],
   [
-    'once it invites them no more, that it must send as before',
+    "BFD FSM polls to restore the peer's transmit rate when the peer stops accepting echo packets",
     session('Up', { role: echo, remote: inviting }),
     packet('Up'),
     session('Up', { role: echo, polling: true, earlier: slowed }),
     false,
   ],
   [
-    'echoes switched on by us',
+    'BFD FSM starts a poll sequence when the echo function is enabled locally',
     session('Up', { remote: inviting }),
     { type: 'configure', timers, role: echo },
     session('Up', { role: echo, remote: inviting, polling: true, earlier: timers }),
     false,
   ],
   [
-    'who comes Up with echoes asks for both by one poll',
+    'BFD FSM negotiates both intervals in one poll sequence when it comes Up with echo enabled',
     session('Init', { role: echo, remote: inviting }),
     packet('Up', { ...inviting }),
     session('Up', { role: echo, remote: inviting, polling: true }),
     false,
   ],
   [
-    'echoes that come back no more take the session down; the peer stays known',
+    'BFD FSM goes Down but keeps the remote state when echo packets stop returning',
     session('Up', { role: echo, remote: inviting }),
     { type: 'echoExpired', useless: false },
     session('Down', { role: echo, remote: inviting, remoteState: 'Up', diag: 'echoFailed' }),
     false,
   ],
   [
-    'echoes that never came back are given up, and control packets asked for as before',
+    'BFD FSM disables echo and restores the control packet rate if no echo packet ever returned',
     session('Up', { role: echo, remote: inviting }),
     { type: 'echoExpired', useless: true },
     session('Up', { role: echo, remote: inviting, echoUseless: true, polling: true, earlier: slowed }),
     false,
   ],
   [
-    'they are tried again when the session is Up again',
+    'BFD FSM re-enables an unsupported echo function for the next time the session comes Up',
     session('Up', { role: echo, remote: inviting, echoUseless: true }),
     { type: 'detectExpired' },
     session('Down', { role: echo, diag: 'timeExpired', ...forgotten }),
     false,
   ],
   [
-    'echoes that are late when the session is Down already change nothing',
+    'BFD FSM ignores an echo timeout in state Down',
     session('Down', { role: echo }),
     { type: 'echoExpired', useless: false },
     session('Down', { role: echo }),
     false,
   ],
   [
-    'another role alone needs no poll',
+    'BFD FSM changes to the passive role without a poll sequence',
     session('Up'),
     { type: 'configure', timers, role: { passive: true, echoUs: 0 } },
     session('Up', { role: { passive: true, echoUs: 0 } }),
@@ -280,13 +295,13 @@ for (const [name, before, event, after, isPolled] of CASES) {
   test(name, () => assert.deepEqual(step(before, event), [after, isPolled]))
 }
 
-/** `own` after a packet from `other`, or after its answer to a poll. */
+/** Returns the state of `receiver` after a packet from `sender`, which has the Final bit set if `isFinal` is true. */
 function hear(own: BfdVariables, other: BfdVariables, isAnswer: boolean): BfdVariables {
   const said = { ...packetOf(other), final: isAnswer, poll: !isAnswer && other.polling }
   return step(own, { type: 'packet', packet: said })[0]
 }
 
-test('two that begin at the same time are Up after two exchanges, and have agreed on their pace after four', () => {
+test('two BFD sessions that start simultaneously are Up after two exchanges and have negotiated intervals after four', () => {
   let [a, b] = [initialSession(1, timers), initialSession(2, theirs)]
   for (let exchange = 0; exchange < 2; exchange++) [a, b] = [hear(a, b, false), hear(b, a, false)]
   assert.deepEqual([a.state, b.state], ['Up', 'Up'])
@@ -297,14 +312,14 @@ test('two that begin at the same time are Up after two exchanges, and have agree
   assert.deepEqual(a.remote, theirs)
 })
 
-test('a restarted peer with another discriminator takes the session down, and comes Up with it', () => {
+test('BFD FSM goes Down when the peer restarts with a new discriminator, and comes Up with the new one', () => {
   const [down] = step(session('Up'), packet('Down', { myId: 8, yourId: 0 }))
   assert.deepEqual([down.state, down.diag, down.remoteId], ['Down', 'neighborDown', 8])
   const [init] = step(down, packet('Down', { myId: 8, yourId: 1 }))
   assert.deepEqual([init.state, step(init, packet('Init', { myId: 8 }))[0].state], ['Init', 'Up'])
 })
 
-test('of C, D and multipoint nothing is ever set by us', () => {
+test('buildControlPacket never sets the C or D bit, even if the peer does', () => {
   for (const state of STATES) {
     const demanding = session(state, { remote: { ...theirs, demand: true, controlPlaneIndependent: true } })
     const { demand, controlPlaneIndependent } = packetOf(demanding)

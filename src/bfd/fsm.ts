@@ -1,27 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * One BFD session as a pure state machine: RFC 5880 §6.8, asynchronous mode, with echoes, without authentication.
+ * Implements the BFD session state machine (RFC 5880 §6.8) as a pure function: asynchronous mode with the echo
+ * function, without authentication.
  *
- * We never ask for demand mode. A peer may ask for it: then it wants no packets between its polls, and §6.8.7 forbids
- * us to send them (MUST NOT). The peer goes on sending, as we have not asked for less, and so does detection.
+ * The local system never requests Demand mode. If the peer requests it, §6.8.7 forbids sending periodic packets between
+ * its polls (MUST NOT). The peer keeps transmitting in that case, so failure detection continues.
  *
- * `step` takes an event and returns the next session, and whether to answer a poll. Apart from that, `packetOf` is sent
- * at the rate of timing.ts. The state machine has no socket, timer or clock: codec.ts decodes the bytes, and session.ts
- * sends.
+ * `stepBfdSession` applies an event and returns the next state and whether a poll must be answered. In addition, the
+ * result of `buildControlPacket` is sent periodically at the rate computed by timing.ts. The state machine has no
+ * socket, timer or clock: codec.ts decodes packets, and session.ts sends them.
  */
 import type { BfdState, ControlPacket, Diag } from './codec.ts'
 import type { BfdTimers, BfdVariables, Remote, Role } from './state.ts'
 import { announcedTimers } from './timing.ts'
 
+/** Input to the BFD session state machine. */
 export type BfdEvent =
   | Readonly<{ type: 'packet'; packet: ControlPacket }>
   | Readonly<{ type: 'detectExpired' }>
-  /** None of our echoes came back within the detection time. `useless`: none has come back since the session is Up. */
+  /**
+   * No echo packet returned within the detection time. `neverReturned` is true if none has returned since the session
+   * came Up.
+   */
   | Readonly<{ type: 'echoExpired'; useless: boolean }>
   | Readonly<{ type: 'admin'; enabled: boolean }>
   | Readonly<{ type: 'configure'; timers: BfdTimers; role?: Role }>
 
-/** §6.8.6. Row: our state; column: the state that the peer announces. Without an entry the state stays. */
+/**
+ * State transitions of RFC 5880 §6.8.6, indexed by local state and then by received state. A missing entry leaves the
+ * state unchanged.
+ */
 const TRANSITIONS: Readonly<Record<BfdState, Partial<Record<BfdState, BfdState>>>> = {
   AdminDown: {},
   Down: { Down: 'Init', Init: 'Up' },
@@ -31,7 +39,7 @@ const TRANSITIONS: Readonly<Record<BfdState, Partial<Record<BfdState, BfdState>>
 
 const ACTIVE: Role = { passive: false, echoUs: 0 }
 
-/** A session that has not heard the peer yet. */
+/** Returns the state variables of a new BFD session, which is Down and has not received a packet yet. */
 export function initialSession(localId: number, timers: BfdTimers, role: Role = ACTIVE): BfdVariables {
   return {
     state: 'Down',
@@ -48,15 +56,18 @@ export function initialSession(localId: number, timers: BfdTimers, role: Role = 
   }
 }
 
-/** The next session, and whether the peer has asked by a poll for an answer at once (§6.8.7). */
+/**
+ * Applies an event to a BFD session. Returns the next state, and whether the peer sent a Poll that must be answered
+ * immediately (RFC 5880 §6.8.7).
+ */
 export function step(session: BfdVariables, event: BfdEvent): [BfdVariables, isPolled: boolean] {
   const isPolled = event.type === 'packet' && event.packet.poll && session.state !== 'AdminDown'
   return [agree(session, advance(session, event)), isPolled]
 }
 
 /**
- * Whether the peer must have sent the packet. §6.8.6 also accepts one without our discriminator, which any host can
- * send in the name of the peer. We let such a packet begin a session, and never end one.
+ * Returns false for a BFD control packet that may be spoofed and must be dropped. RFC 5880 §6.8.6 also accepts packets
+ * without the local discriminator, but any host can forge those, so they may start a session and never end one.
  */
 export function isProven({ state, remoteId }: BfdVariables, { state: said, yourId, myId }: ControlPacket): boolean {
   if (state === 'Up') return yourId !== 0 && myId === remoteId
@@ -81,7 +92,7 @@ function advance(session: BfdVariables, event: BfdEvent): BfdVariables {
 }
 
 function onPacket(session: BfdVariables, packet: ControlPacket): BfdVariables {
-  const polling = session.polling && !packet.final // §6.5: the answer ends the sequence
+  const polling = session.polling && !packet.final // RFC 5880 §6.5: a Final terminates the poll sequence.
   const heard: BfdVariables = {
     ...session,
     remoteId: packet.myId,
@@ -101,13 +112,13 @@ function remoteOf(packet: ControlPacket): Remote {
 }
 
 function onDetectExpired(session: BfdVariables): BfdVariables {
-  // §6.8.1: the peer may have restarted.
+  // RFC 5880 §6.8.1: clear the remote state, because the peer may have restarted.
   const forgotten: BfdVariables = { ...session, remoteId: 0, remote: null, remoteState: 'Down' }
   const alive = session.state === 'Init' || session.state === 'Up'
   return alive ? move(forgotten, 'Down', 'timeExpired') : forgotten
 }
 
-/** §6.8.3: a change of the announced timers starts a poll sequence, if the session is Up. */
+/** Starts a poll sequence if the advertised intervals changed while the session is Up (RFC 5880 §6.8.3). */
 function agree(before: BfdVariables, next: BfdVariables): BfdVariables {
   if (before.state !== 'Up' || next.state !== 'Up') return next
   const [was, is] = [announcedTimers(before), announcedTimers(next)]
@@ -117,11 +128,12 @@ function agree(before: BfdVariables, next: BfdVariables): BfdVariables {
 
 function move(session: BfdVariables, to: BfdState, diag: Diag): BfdVariables {
   if (session.state === to) return session
-  // §6.8.3: a session that comes Up polls, because it wants to send faster than once a second. Earlier polls are void.
+  // A session that comes Up starts a poll sequence in order to transmit faster than once per second (RFC 5880 §6.8.3).
+  // Any earlier poll sequence is abandoned.
   return { ...session, state: to, diag, polling: to === 'Up', earlier: null, echoUseless: false }
 }
 
-/** The packet that the session sends now (§6.8.7). */
+/** Builds the BFD control packet to transmit in the session's current state (RFC 5880 §6.8.7). */
 export function packetOf(session: BfdVariables): ControlPacket {
   const { state, diag, polling, localId, remoteId, role } = session
   return {
@@ -129,11 +141,11 @@ export function packetOf(session: BfdVariables): ControlPacket {
     diag,
     poll: polling,
     final: false,
-    controlPlaneIndependent: false, // a thread of this process sends, and ends with it
+    controlPlaneIndependent: false, // The sending thread shares fate with this process.
     demand: false,
     myId: localId,
     yourId: remoteId,
     ...announcedTimers(session),
-    requiredMinEchoRxUs: role.echoUs, // §6.8.9: 0 asks the peer to send none
+    requiredMinEchoRxUs: role.echoUs, // RFC 5880 §6.8.9: 0 forbids echo packets from the peer.
   }
 }

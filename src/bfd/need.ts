@@ -1,41 +1,50 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The BFD settings that BGP peers ask for, and how peers with the same address share a session. No I/O. */
+/**
+ * Defines the BFD session configuration that a BGP peer requests, and groups peers with the same address into one
+ * shared session. Performs no I/O.
+ */
 import type { BfdTimers, Role } from './state.ts'
 
 export type BfdProfileTimers = Readonly<{
   transmitMs: number
   receiveMs: number
   detectMult: number
-  /** Between echoes that we send, and between those that we accept; null: no echoes. */
+  /** Interval in milliseconds between sent echo packets, and between accepted ones. Null disables the echo function. */
   echoMs: number | null
   passive: boolean
-  /** The minimum TTL of received packets over several hops. */
+  /** Minimum TTL of received packets in a multihop session. */
   minTtl: number
 }>
 
+/** BFD session parameters that one BGPPeer requests on this node. */
 export type BfdNeed = Readonly<{
-  /** The name of the BGPPeer. */
+  /** Name of the BGPPeer that requests the session. */
   name: string
-  /** The peer's address, in canonical text, without scope. */
+  /** IP address of the peer in canonical form, without a zone ID. */
   address: string
-  /** Our own address for the session. */
+  /** Local IP address of the session. */
   local: string
-  /** The interface of a single hop (RFC 5881); null: several hops (RFC 5883). */
+  /** Interface of a single-hop session (RFC 5881), or null for a multihop session (RFC 5883). */
   link: string | null
-  /** The device of the VRF. */
+  /** VRF device name, or null for the default VRF. */
   device: string | null
-  /** The name of the BFDProfile, for people. */
+  /** Name of the BFDProfile, used only for display. */
   profile: string
   timers: BfdProfileTimers
 }>
 
-/** Needs that share a session: the one whose settings apply, and the names of all. */
+/**
+ * Configuration of a BFD session that several BGPPeers share: the effective settings and the names of all those peers.
+ */
 export type SharedNeed = Readonly<{ need: BfdNeed; names: readonly string[] }>
 
-/** RFC 5881 §5: the TTL does not change over one hop. */
+/** TTL required on single-hop BFD packets, which are not forwarded by any router (RFC 5881 §5). */
 const ONE_HOP_TTL = 255
 
-/** Groups the needs by session. If they have different profiles, that of the first BGPPeer by name applies. */
+/**
+ * Groups BFD session configs by session key. If the peers of a session use different profiles, the BGPPeer whose name
+ * sorts first takes precedence.
+ */
 export function shareNeeds(needs: readonly BfdNeed[]): ReadonlyMap<string, SharedNeed> {
   const sorted = needs.toSorted((left, right) => (left.name < right.name ? -1 : left.name > right.name ? 1 : 0))
   const shared = new Map<string, SharedNeed>()
@@ -45,17 +54,20 @@ export function shareNeeds(needs: readonly BfdNeed[]): ReadonlyMap<string, Share
   return shared
 }
 
-/** The key of the session: needs with the same key share it. */
+/** Returns the key that identifies a BFD session. Configs with equal keys share one session. */
 export function placeOf(need: BfdNeed): string {
   return `${sideOf(need)} ${need.local}`
 }
 
-/** The key of the peer, whichever of our addresses it talks to. */
+/** Returns a key for the remote end of a BFD session (address, interface and VRF), independent of the local address. */
 export function sideOf({ address, link, device }: BfdNeed): string {
   return `${address} ${link ?? ''} ${device ?? ''}`
 }
 
-/** The timers and the role of the session. RFC 5883 §3: there are no echoes over several hops. */
+/**
+ * Converts a BFD session config to the timers and role of the state machine. Echo is disabled for multihop sessions
+ * (RFC 5883 §3).
+ */
 export function settingsOf({ link, timers }: BfdNeed): Readonly<{ timers: BfdTimers; role: Role }> {
   const { transmitMs, receiveMs, detectMult, echoMs, passive } = timers
   return {
@@ -64,12 +76,12 @@ export function settingsOf({ link, timers }: BfdNeed): Readonly<{ timers: BfdTim
   }
 }
 
-/** Packets that arrive with a lower TTL are dropped. */
+/** Returns the minimum TTL for received BFD packets. Packets with a lower TTL are dropped. */
 export function minTtlOf({ link, timers }: BfdNeed): number {
   return link === null ? timers.minTtl : ONE_HOP_TTL
 }
 
-/** A text for people, as in `192.0.2.1 by eth0`. */
+/** Formats the peer of a BFD session for log messages, for example `192.0.2.1 via eth0`. */
 export function describeNeed({ address, link, device }: BfdNeed): string {
   const by = link ?? device
   return by === null ? address : `${address} by ${by}`

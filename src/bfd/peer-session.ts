@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One BFD session, for all BGP peers that share it. */
+/**
+ * Implements one BFD session that is shared by all BGP peers with the same address, and classifies its Up and Down
+ * transitions.
+ */
 import type { BfdPeer, BfdReflex, ReflexId } from '../lib/bfd-reflex.ts'
 import type { Clock } from '../lib/clock.ts'
 import type { ControlPacket, Diag } from './codec.ts'
@@ -10,29 +13,35 @@ import { LiveSession } from './session.ts'
 import type { BfdVariables } from './state.ts'
 import { detectUs, echoOf } from './timing.ts'
 
-/** The effect of an event on the session. */
+/** Transition of a BFD session into or out of state Up. */
 export type PeerTurn =
   | Readonly<{ type: 'up' }>
   | Readonly<{
       type: 'down'
       why: string
       diag: Diag
-      /** The peer is there but has switched BFD off, which says nothing about the path (RFC 5882 §3.2). */
+      /** True if the peer signaled AdminDown, which does not indicate a path failure (RFC 5882 §3.2). */
       isSwitchedOff: boolean
-      /** The peer's BFD has probably restarted: it takes the session back, or is silent though the peer seems to live. */
+      /**
+       * True if the peer's BFD probably restarted: it replaced the session, or it stopped sending although it appears
+       * to be alive.
+       */
       isRestart: boolean
-      /** The peer's C bit: its forwarding goes on when its BFD and BGP speaker ends. */
+      /** The peer's Control Plane Independent (C) bit: its forwarding continues when its BFD and BGP daemon stops. */
       peerIndependent: boolean
     }>
 
-/** For people, in addition to the session's variables. */
+/** Transition history of a BFD session, reported in status output together with its state variables. */
 export type SessionHistory = {
-  /** The start of the present state, in milliseconds since 1970. */
+  /** Time at which the current state was entered, in milliseconds since the Unix epoch. */
   sinceMs: number
-  /** How often the session came Up, and how often it went down after that, also by the peer's AdminDown. */
+  /**
+   * Number of transitions to Up. `downEvents` counts transitions out of Up, including those caused by the peer's
+   * AdminDown.
+   */
   upEvents: number
   downEvents: number
-  /** The end of the last time that the session was Up. */
+  /** Reason and time of the most recent transition out of Up, or null if there was none. */
   lastDown: Readonly<{ why: string; atMs: number }> | null
 }
 
@@ -41,23 +50,29 @@ type PeerSessionOptions = Readonly<{
   clock: Clock
   localId: number
   shared: SharedNeed
-  /** Echoes are configured but do not work: only control packets are checked. */
+  /**
+   * Called when the echo function is configured but does not work, so that detection relies on control packets only.
+   */
   onNoEcho(why: string): void
 }>
 
+/**
+ * BFD session shared by all BGP peers with the same address. Tracks its Up and Down history and detects BFD restarts of
+ * the peer.
+ */
 export class PeerSession {
   readonly localId: number
   readonly #options: PeerSessionOptions
   #shared: SharedNeed
   #live: LiveSession | null = null
-  /** The minimum TTL that the reflex uses. */
+  /** Minimum TTL currently configured in the fast path. */
   #minTtl = 0
   readonly history: SessionHistory
-  /** The number of echoes that had come back when the session came Up. */
+  /** Value of the received echo counter when the session came Up. */
   #echoesBefore = 0
-  /** The number of packets of this session when there was last another sign that the peer lives. */
+  /** Value of the received control packet counter at the last independent hint that the peer is alive. */
   #signAfter = -1
-  /** The last reported reason why the session could not be opened or changed. */
+  /** Last reported error from opening or reconfiguring the session, or null. */
   fault: string | null = null
 
   constructor(options: PeerSessionOptions) {
@@ -75,12 +90,15 @@ export class PeerSession {
     return this.#live?.session.state === 'Up'
   }
 
-  /** The reflex's number of the session; null: it is not open yet. */
+  /** Session ID in the fast path, or null if the session is not open yet. */
   get id(): ReflexId | null {
     return this.#live?.id ?? null
   }
 
-  /** The session is down and will stay so: see `BfdReflex.isCutOff`. One that is Up detects the loss by itself. */
+  /**
+   * True if the session is down and cannot recover because its interface is gone (see `BfdReflex.isCutOff`). A session
+   * that is Up detects the loss by timeout.
+   */
   get isCutOff(): boolean {
     return this.#live !== null && !this.isUp && this.#options.reflex.isCutOff(this.#live.id)
   }
@@ -94,14 +112,20 @@ export class PeerSession {
     return this.#live?.counters() ?? { controlIn: 0, controlOut: 0, echoIn: 0, echoOut: 0, looped: 0 }
   }
 
-  /** Opens the session, which starts to send unless it is passive. Throws Fault<NetworkFault>. */
+  /**
+   * Opens the BFD session on a socket and starts transmitting, unless the session is passive. Throws an
+   * OperationalError on network errors.
+   */
   open(socket: ReflexId): void {
     const initial = this.session
     this.#minTtl = minTtlOf(this.#shared.need)
     this.#live = new LiveSession({ ...this.#options, socket, peer: this.#peer(), initial })
   }
 
-  /** Applies other settings. Throws Fault<NetworkFault>; settings that could not be changed then stay. */
+  /**
+   * Applies a new configuration to the BFD session. Throws an OperationalError on network errors, in which case the
+   * settings that could not be changed keep their old values.
+   */
   configure(shared: SharedNeed): void {
     const before = settingsOf(this.#shared.need)
     this.#shared = shared
@@ -120,8 +144,8 @@ export class PeerSession {
   }
 
   /**
-   * The peer seems to live: a packet came that may begin a new session of the peer, or BGP is up. If no packet of this
-   * session follows, or only the news that it is down, the peer has probably replaced it.
+   * Records a hint that the peer is alive: BGP came up, or a packet arrived that may belong to a new BFD session of the
+   * peer. If this session then receives nothing more, or only a Down, the peer has probably replaced it.
    */
   onSign(): void {
     this.#signAfter = this.counters.controlIn
@@ -131,19 +155,22 @@ export class PeerSession {
     return this.#turn((live) => live.feed({ type: 'detectExpired' }))
   }
 
-  /** If no echo has come back at all, the peer allows echoes but does not return them. The path has not failed. */
+  /**
+   * Handles an echo timeout. If no echo packet has ever returned, the peer advertises echo support without looping
+   * packets back, which is not a path failure.
+   */
   onEchoSilence(): PeerTurn | null {
     const useless = this.counters.echoIn === this.#echoesBefore
     if (useless && this.isUp) this.#options.onNoEcho('the peer sends none back')
     return this.#turn((live) => live.feed({ type: 'echoExpired', useless }))
   }
 
-  /** Tells the peer that the session ends on purpose, now and in the regular packets until it is closed. */
+  /** Signals AdminDown to the peer, immediately and in the periodic packets until the session is closed. */
   leave(): void {
     this.#live?.feed({ type: 'admin', enabled: false })
   }
 
-  /** Tells the peer the same, and closes the session at once. */
+  /** Signals AdminDown to the peer and closes the BFD session immediately. */
   end(): void {
     this.#live?.end()
     this.#live = null
@@ -159,7 +186,7 @@ export class PeerSession {
     const device = need.link ?? need.device
     return {
       to: { address: need.address, port: portOf(need) },
-      remotePort: null, // RFC 5881 §4: any of 49152 to 65535, but not all peers comply
+      remotePort: null, // RFC 5881 §4 requires a source port from 49152 to 65535, but not all peers comply.
       discriminator: this.localId,
       minTtl: minTtlOf(need),
       source: { address: need.local },
@@ -192,7 +219,8 @@ export class PeerSession {
     const peerIndependent = before.remote?.controlPlaneIndependent ?? false
     const isSwitchedOff = after.diag === 'neighborDown' && after.remoteState === 'AdminDown'
     const isTold = after.diag === 'neighborDown'
-    // The peer answers a Down that we have not sent. FRR does that when it replaces a session.
+    // The peer reports Neighbor Signaled Session Down although we never signaled Down. FRR does this when it replaces a
+    // session.
     const isTakenBack = isTold && after.remoteState === 'Down' && after.remote?.diag === 'neighborDown'
     const isReplaced = this.#signAfter === this.counters.controlIn - (isTold ? 1 : 0)
     const isRestart = isTakenBack || isReplaced
@@ -214,7 +242,8 @@ const DIAG_WORDS: Readonly<Record<Diag, string>> = {
 }
 
 /**
- * Explains to people why a session went down, by its variables before and after that, in the words of RFC 5880 §4.1.
+ * Returns a human-readable reason why a BFD session went down, given its state before and after the transition. Uses
+ * the diagnostic names of RFC 5880 §4.1.
  */
 export function whyDown(before: BfdVariables, after: BfdVariables): string {
   const words = DIAG_WORDS[after.diag]

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Detects a peer that sends single-hop BFD (port 3784) to a multihop session (port 4784), or the reverse. Such a session
- * stays Down without any error. The other port is open only while a session gets no answer, and nothing is sent from it.
+ * Detects a peer that sends single-hop BFD (port 3784) to a multihop session (port 4784), or vice versa. That
+ * misconfiguration otherwise leaves the session Down without any error. The other port is open only while a session
+ * receives no response, and nothing is sent from it.
  */
 import type { BfdArrival } from '../lib/bfd-reflex.ts'
 import type { Clock } from '../lib/clock.ts'
@@ -11,7 +12,10 @@ import { type BfdNeed, describeNeed } from './need.ts'
 import type { PeerSession } from './peer-session.ts'
 import { type BfdPorts, getOtherPort, portOf } from './ports.ts'
 
-/** A peer whose session is Down sends about once a second (RFC 5880 §6.8.3), and FRR every two seconds. */
+/**
+ * Time after which an observed port mismatch expires. A peer in state Down sends about once per second (RFC 5880
+ * §6.8.3), and FRR every two seconds.
+ */
 const EXPIRY_MS = 10_000
 
 function isUnanswered({ id, session }: PeerSession): boolean {
@@ -22,7 +26,7 @@ export class PortMismatchDetector {
   readonly #ports: BfdPorts
   readonly #clock: Clock
   readonly #log: Log
-  /** When the peer of a session last sent to the other port, on the monotonic clock. */
+  /** Monotonic time in milliseconds at which each session's peer last sent to the other BFD port. */
   readonly #seenMs = new WeakMap<PeerSession, number>()
   #watched: ReadonlySet<PeerSession> = new Set()
 
@@ -32,25 +36,28 @@ export class PortMismatchDetector {
     this.#log = log
   }
 
-  /** Opens the other port for the unanswered sessions among these. */
+  /** Starts listening on the other BFD port for each of the given sessions that has no response from its peer. */
   listen(peers: readonly PeerSession[]): void {
     this.#watched = new Set(peers.filter(isUnanswered))
     for (const need of this.listWatched(peers)) {
       try {
         this.#ports.for(need, getOtherPort(need))
       } catch (thrown) {
-        // Another daemon may have the port. The session does not need it.
+        // Another daemon may be bound to the port. The session works without it.
         if (!(thrown instanceof Fault)) throw thrown
       }
     }
   }
 
-  /** The needs of those of `peers` for which the other port has to stay open. */
+  /** Returns the configs of the given sessions for which the other BFD port must stay open. */
   listWatched(peers: readonly PeerSession[]): readonly BfdNeed[] {
     return peers.filter((peer) => this.#watched.has(peer)).map(({ shared }) => shared.need)
   }
 
-  /** Takes a well-formed control packet that belongs to no session. */
+  /**
+   * Records a well-formed control packet that matches no session, and logs a warning the first time it reveals a port
+   * mismatch for a session.
+   */
   record({ socket, from }: BfdArrival, peers: Iterable<PeerSession>): void {
     const [sender] = from.address.split('%', 1)
     for (const peer of peers) {
@@ -62,7 +69,10 @@ export class PortMismatchDetector {
     }
   }
 
-  /** What was seen and how to fix it; null unless the peer has recently sent only to the other port. */
+  /**
+   * Returns a description of the port mismatch and its remediation, or null unless the peer has recently sent only to
+   * the other BFD port.
+   */
   describe(peer: PeerSession): string | null {
     const ageMs = this.#clock.monotonicMs() - (this.#seenMs.get(peer) ?? Number.NEGATIVE_INFINITY)
     return isUnanswered(peer) && ageMs < EXPIRY_MS ? describeMismatch(peer.shared.need) : null

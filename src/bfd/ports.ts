@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The sockets for BFD with BGP peers: one for each port, IP family and VRF in use. */
+/**
+ * Manages the UDP sockets for BFD sessions with BGP peers: one for each combination of port, IP family and VRF in use.
+ */
 import type { BfdReflex, ReflexId } from '../lib/bfd-reflex.ts'
 import type { BfdNeed } from './need.ts'
 
-/** RFC 5881 §4, RFC 5883 §5. */
+/** UDP destination ports of single-hop BFD (RFC 5881 §4) and multihop BFD (RFC 5883 §5). */
 const SINGLE_HOP_PORT = 3784
 const MULTIHOP_PORT = 4784
-/** RFC 5881 §5. Over several hops the peer decides which TTL it accepts. */
+/** TTL of sent BFD packets, as RFC 5881 §5 requires. In multihop sessions the peer decides which TTL it accepts. */
 const SENT_TTL = 255
 
 export class BfdPorts {
@@ -17,7 +19,9 @@ export class BfdPorts {
     this.#reflex = reflex
   }
 
-  /** Returns the socket for this need, and opens it if necessary. Throws Fault<NetworkFault>. */
+  /**
+   * Returns the socket for a BFD session config, opening it if necessary. Throws an OperationalError on network errors.
+   */
   for(need: BfdNeed, port = portOf(need)): ReflexId {
     const key = keyOf(need, port)
     const known = this.#open.get(key)
@@ -29,12 +33,17 @@ export class BfdPorts {
     return socket
   }
 
-  /** Whether `socket` listens on the port that this need does not use, in its family and VRF. */
+  /**
+   * Returns whether `socket` listens on the BFD port that the session does not use, in the session's IP family and VRF.
+   */
   isOtherPort(need: BfdNeed, socket: ReflexId): boolean {
     return this.#open.get(keyOf(need, getOtherPort(need))) === socket
   }
 
-  /** Closes the sockets that none of these needs uses. Those of `onBothPorts` keep the other port, too. */
+  /**
+   * Closes the sockets that none of the given sessions uses. Sessions in `onBothPorts` also keep the other BFD port
+   * open.
+   */
   keep(needs: readonly BfdNeed[], onBothPorts: readonly BfdNeed[] = []): void {
     const others = onBothPorts.map((need) => keyOf(need, getOtherPort(need)))
     const kept = new Set([...needs.map((need) => keyOf(need, portOf(need))), ...others])
@@ -46,12 +55,12 @@ export class BfdPorts {
   }
 }
 
-/** The port that both sides listen on. */
+/** Returns the UDP port on which both ends of the BFD session listen: 3784 for single-hop, 4784 for multihop. */
 export function portOf({ link }: BfdNeed): number {
   return link === null ? MULTIHOP_PORT : SINGLE_HOP_PORT
 }
 
-/** The port to which a peer sends if it disagrees about the number of hops. */
+/** Returns the BFD port to which a peer sends if it disagrees about whether the session is single-hop or multihop. */
 export function getOtherPort(need: BfdNeed): number {
   return portOf(need) === MULTIHOP_PORT ? SINGLE_HOP_PORT : MULTIHOP_PORT
 }

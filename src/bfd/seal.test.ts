@@ -7,14 +7,14 @@ import { sealOf } from './watches.ts'
 
 const RING = Uint8Array.of(1, 2, 3)
 
-test('what one sends with the other receives with', () => {
+test("deriveBfdAuthKeys gives one speaker a send key that equals the other speaker's receive key", () => {
   const [a, b] = [sealOf(RING, 'a', 'b'), sealOf(RING, 'b', 'a')]
   assert.deepEqual([a.sendKey, a.receiveKey], [b.receiveKey, b.sendKey])
   const expected = createHmac('sha256', RING).update('metallb-ts speaker watch 2 a b').digest().subarray(0, 16)
   assert.equal(toHex(a.sendKey), toHex(expected))
 })
 
-test('each direction, each process and each ring has its own key', () => {
+test('deriveBfdAuthKeys derives distinct keys for each direction, process and gossip key', () => {
   const seals = [
     sealOf(RING, 'a', 'b'),
     sealOf(RING, 'a', 'c'),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The state of a session with a BGP peer, for people. */
+/** Builds the status of a BFD session with a BGP peer, as shown by the admin API and the CLI. */
 import type { BfdSessionCounters } from '../lib/bfd-counters.ts'
 import type { BfdState, Diag } from './codec.ts'
 import type { BfdProfileTimers } from './need.ts'
@@ -8,7 +8,7 @@ import { detectUs, echoOf, intervalUs } from './timing.ts'
 
 export type BfdView = Readonly<SessionHistory> &
   Readonly<{
-    /** The names of the BGPPeers that share the session. */
+    /** Names of the BGPPeers that share the BFD session. */
     names: readonly string[]
     address: string
     local: string
@@ -18,32 +18,35 @@ export type BfdView = Readonly<SessionHistory> &
     state: BfdState
     diag: Diag
     remoteState: BfdState
-    /** `none` while the peer is not heard. */
+    /** Diagnostic code last received from the peer, or `none` while no packets are received. */
     remoteDiag: Diag
-    /** Between our packets now, before jitter; 0: none are sent regularly. */
+    /** Current transmit interval in milliseconds, before jitter. 0 means that no periodic packets are sent. */
     intervalMs: number
-    /** How long the peer may be silent now; 0: it was not heard. */
+    /** Current detection time in milliseconds, or 0 while no packets are received from the peer. */
     detectMs: number
     localDiscriminator: number
-    /** 0: unknown. */
+    /** The peer's discriminator, or 0 if unknown. */
     remoteDiscriminator: number
-    /** As configured. */
+    /** Timers as configured in the BFDProfile. */
     timers: BfdProfileTimers
-    /** The timers that the peer announces; null: it is not heard. `echoMs` 0: it returns no echoes. */
+    /**
+     * Timers that the peer advertises, or null while no packets are received. An `echoMs` of 0 means that it does not
+     * loop echo packets back.
+     */
     remoteTimers: Readonly<{ transmitMs: number; receiveMs: number; detectMult: number; echoMs: number }> | null
     remoteControlPlaneIndependent: boolean
-    /** The peer wants no packets except answers to its polls. */
+    /** True if the peer is in Demand mode and wants no packets except responses to its polls. */
     remoteDemand: boolean
-    /** Our echoes; null: none are sent now. */
+    /** Interval and detection time of the local echo function, or null if it is inactive. */
     echo: Readonly<{ intervalMs: number; detectMs: number }> | null
-    /** Why the session could not be opened or changed. */
+    /** Error that prevented opening or reconfiguring the session, or null. */
     fault: string | null
-    /** Set while the peer sends single-hop BFD to a multihop session, or the reverse: what was seen, and the fix. */
+    /** Description and remediation of a single-hop/multihop port mismatch with the peer, or null if there is none. */
     portMismatch: string | null
     counters: BfdSessionCounters
   }>
 
-/** A snapshot of the session. */
+/** Returns a status snapshot of a BFD session. */
 export function viewOf(peer: PeerSession, portMismatch: string | null): BfdView {
   const { need, names } = peer.shared
   const { address, local, link, device, profile, timers } = need

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs fsm.ts and timing.ts for one peer, on a reflex. It decides nothing itself. */
+/** Runs the BFD state machine (fsm.ts, timing.ts) for one peer on the fast path. Contains no protocol decisions. */
 import type { BfdSessionCounters } from '../lib/bfd-counters.ts'
 import type { BfdEcho, BfdPeer, BfdReflex, BfdSession, ReflexId } from '../lib/bfd-reflex.ts'
 import { Fault } from '../lib/fault.ts'
@@ -11,10 +11,10 @@ import { detectUs, echoOf, intervalUs, maySpeak } from './timing.ts'
 type SessionOptions = Readonly<{
   reflex: BfdReflex
   socket: ReflexId
-  /** Its discriminator is the session's `localId`. */
+  /** Remote endpoint of the session. Its `discriminator` is the session's `localId`. */
   peer: BfdPeer
   initial: BfdVariables
-  /** Echoes should start but cannot: the session goes without them until it is Up again. */
+  /** Called when the echo function cannot be started. The session runs without it until it next comes Up. */
   onNoEcho?(why: string): void
 }>
 
@@ -23,24 +23,28 @@ const MOST_ID = 0xffff_ffff
 const FAREWELLS = 3
 const POLLS = 3
 
-/** A discriminator for a new session: random, not 0, and no other session's (RFC 5880 §6.8.1). `random` is in [0, 1). */
+/** Returns a random, non-zero BFD discriminator that no other session uses (RFC 5880 §6.8.1). `random` is in [0, 1). */
 export function newDiscriminator(random: number, taken: ReadonlySet<number | undefined>): number {
   let id = 1 + Math.floor(random * MOST_ID)
   while (taken.has(id)) id = (id % MOST_ID) + 1
   return id
 }
 
+/** Drives one BFD session: feeds events to the state machine and mirrors its state into the fast path. */
 export class LiveSession {
   readonly #options: SessionOptions
   #id: ReflexId
   #session: BfdVariables
   #sent: Uint8Array = NOTHING
-  /** The peer's last packet. */
+  /** Most recent control packet received from the peer. */
   #heard: Uint8Array = NOTHING
   #echo: BfdEcho | null = null
   #awaitsFinal = false
 
-  /** Starts to send at once. Throws Fault `noAddress` if the peer's IP family differs from the socket's. */
+  /**
+   * Opens the BFD session and starts transmitting. Throws an OperationalError with code `noAddress` if the peer's IP
+   * family differs from the socket's.
+   */
   constructor(options: SessionOptions) {
     this.#options = options
     this.#session = options.initial
@@ -48,7 +52,7 @@ export class LiveSession {
     this.#apply()
   }
 
-  /** The reflex's number of the session. */
+  /** Session ID in the fast path. */
   get id(): ReflexId {
     return this.#id
   }
@@ -57,7 +61,7 @@ export class LiveSession {
     return this.#session
   }
 
-  /** Takes a packet of this session, decoded and as bytes. */
+  /** Handles a control packet received for this session, given in both decoded and wire form. */
   hear(packet: ControlPacket, bytes: Uint8Array): void {
     this.#heard = bytes
     if (packet.final) this.#awaitsFinal = false
@@ -65,8 +69,9 @@ export class LiveSession {
   }
 
   /**
-   * Asks the peer for an answer (§6.5), three times, as packets get lost. Returns whether it has answered the call before.
-   * The packets go beside the regular ones: a change of those would restart the detection time, and delay a fail-over.
+   * Sends a BFD Poll (RFC 5880 §6.5), three times to tolerate packet loss, and returns whether the peer answered the
+   * previous one. The Polls are sent in addition to the periodic packets, because changing those would restart the
+   * detection time and delay a failover.
    */
   poll(): boolean {
     if (this.#session.state !== 'Up') return false
@@ -78,8 +83,8 @@ export class LiveSession {
   }
 
   /**
-   * Changes the minimum TTL or other socket settings; the peer does not notice. `id` changes, too. Throws
-   * Fault<NetworkFault>, and the session then goes on as before.
+   * Reopens the session with a new minimum TTL or other socket settings, transparently to the peer. This changes `id`.
+   * Throws an OperationalError on network errors, in which case the session continues unchanged.
    */
   reopen(peer: BfdPeer): void {
     const { reflex, socket } = this.#options
@@ -87,16 +92,19 @@ export class LiveSession {
     reflex.closeSession(this.#id)
     this.#id = id
     this.#echo = null
-    this.#sent = NOTHING // so that the packet is sent at once
+    this.#sent = NOTHING // Forces immediate transmission of the packet.
     this.#apply()
   }
 
-  /** Counted since the session was opened, or opened again. */
+  /** Returns the packet counters since the BFD session was last opened or reopened. */
   counters(): BfdSessionCounters {
     return this.#options.reflex.sessionCounters(this.#id)
   }
 
-  /** Closes the session, and tells the peer that this is no failure: three times, as it does not answer. */
+  /**
+   * Signals AdminDown, so that the peer does not detect a failure, and closes the session. The packet is sent three
+   * times because it is not acknowledged.
+   */
   end(): void {
     this.feed({ type: 'admin', enabled: false })
     for (let told = 1; told < FAREWELLS && this.#sent.length > 0; told++) {
@@ -109,7 +117,7 @@ export class LiveSession {
     this.#options.reflex.closeSession(this.#id)
   }
 
-  /** Takes an event; packets come by `hear`. */
+  /** Applies an event to the BFD state machine and updates the fast path. Use `receive` for packets. */
   feed(event: BfdEvent): void {
     const [next, isPolled] = step(this.#session, event)
     this.#session = next
@@ -117,7 +125,10 @@ export class LiveSession {
     this.#apply()
   }
 
-  /** A changed packet is sent at once (§6.8.7 permits it). The reflex sends the regular ones. */
+  /**
+   * Pushes the session state to the fast path, which sends the periodic packets. A changed packet is sent immediately,
+   * as RFC 5880 §6.8.7 permits.
+   */
   #apply(): void {
     const packet = maySpeak(this.#session) ? encode(packetOf(this.#session)) : NOTHING
     const isNew = packet.length > 0 && Buffer.compare(packet, this.#sent) !== 0
@@ -133,7 +144,10 @@ export class LiveSession {
     this.#applyEcho(echoOf(this.#session))
   }
 
-  /** An order restarts the wait for an echo, so only changes are passed on. */
+  /**
+   * Pushes the echo settings to the fast path only if they changed, because each update restarts the echo detection
+   * timer.
+   */
   #applyEcho(echo: BfdEcho | null): void {
     if (echo?.intervalUs === this.#echo?.intervalUs && echo?.detectUs === this.#echo?.detectUs) return
     this.#echo = echo
@@ -148,8 +162,8 @@ export class LiveSession {
   }
 
   /**
-   * The packet that the reflex need not report. Only while both sides are Up does a repeated packet change nothing.
-   * Each poll needs an answer, so the expected packet has no poll bit.
+   * Returns the received packet that the fast path may absorb without reporting it. A repeated packet has no effect
+   * only while both sides are Up. Every Poll needs a response, so the expected packet has the Poll bit cleared.
    */
   #expected(): Uint8Array {
     const { state, remoteState, remote } = this.#session

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Sessions on a fake reflex: the orders that it gets, and the effect of its events and errors. */
+/**
+ * Tests BfdSessionManager against a fake fast path: the calls that it makes, and how it handles fast path events and
+ * errors.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../test/sim/clock.ts'
@@ -15,10 +18,10 @@ type Opened = { socket: ReflexId; peer: BfdPeer; orders: BfdSession | null; echo
 
 class ListeningReflex implements BfdReflex {
   listener: BfdReflexListener | undefined
-  /** As in `0.0.0.0 3784 ttl 255`, without closed sockets. */
+  /** Descriptions of the open sockets, for example `0.0.0.0 3784 ttl 255`. */
   readonly sockets = new Map<ReflexId, string>()
   readonly sessions = new Map<ReflexId, Opened>()
-  /** The errors that opening a socket, opening a session or setting echoes throws. */
+  /** Error messages to throw when opening a socket, opening a session or enabling echo. */
   refuse: Partial<Record<'socket' | 'session' | 'echo', string>> = {}
   echoIn = 0
   readonly cutOff = new Set<ReflexId>()
@@ -107,7 +110,9 @@ class Stage {
     this.sessions.configure(needs)
   }
 
-  /** A packet from the peer of this session, by default the first one; state Up unless `fields` says otherwise. */
+  /**
+   * Delivers a packet from the peer of a session, by default the first. Its state is Up unless `fields` overrides it.
+   */
   say(fields: Partial<ControlPacket> = {}, session = [...this.reflex.sessions.keys()].at(0) ?? 0): void {
     const { peer, socket } = this.reflex.at(session)
     const bytes = encode({ ...PACKET, yourId: peer.discriminator, ...fields })
@@ -159,41 +164,41 @@ const peerOf = (address: string, port: number, fields: Partial<BfdPeer>) => ({
   discriminator: 429_496_730,
   ...fields,
 })
-/** A need, and the expected socket and session. */
+/** Each case has a session config and the socket and session options expected for it. */
 const PLACES: readonly (readonly [string, BfdNeed, string, object])[] = [
   [
-    'one hop',
+    'single-hop',
     need(),
     '0.0.0.0 3784 ttl 255',
     peerOf('192.0.2.2', 3784, { minTtl: 255, source: { address: '192.0.2.1' }, device: 'eth0' }),
   ],
   [
-    'several hops',
+    'multihop',
     need({ link: null }),
     '0.0.0.0 4784 ttl 255',
     peerOf('192.0.2.2', 4784, { minTtl: 250, source: { address: '192.0.2.1' } }),
   ],
   [
-    'IPv6, link-local',
+    'IPv6 link-local',
     need({ address: 'fe80::2', local: 'fe80::1' }),
     ':: 3784 ttl 255',
     peerOf('fe80::2', 3784, { minTtl: 255, source: { address: 'fe80::1' }, device: 'eth0' }),
   ],
   [
-    'one hop in a VRF',
+    'single-hop in a VRF',
     need({ device: 'red' }),
     '0.0.0.0 3784 ttl 255 in red',
     peerOf('192.0.2.2', 3784, { minTtl: 255, source: { address: '192.0.2.1' }, device: 'eth0' }),
   ],
   [
-    'several hops in a VRF',
+    'multihop in a VRF',
     need({ link: null, device: 'red' }),
     '0.0.0.0 4784 ttl 255 in red',
     peerOf('192.0.2.2', 4784, { minTtl: 250, source: { address: '192.0.2.1' }, device: 'red' }),
   ],
 ]
 for (const [name, given, socket, peer] of PLACES) {
-  test(`${name}: the socket, and the session on it`, () => {
+  test(`BfdSessionManager opens the matching socket and session: ${name}`, () => {
     const { reflex } = new Stage(given)
     assert.deepEqual([...reflex.sockets.values()], [socket])
     assert.deepEqual(
@@ -203,7 +208,7 @@ for (const [name, given, socket, peer] of PLACES) {
   })
 }
 
-test('sockets are shared, opened when they are needed first, and closed once nobody takes leave on them', async () => {
+test('BfdSessionManager shares sockets, opens them on demand and closes them after the AdminDown period', async () => {
   const { clock, reflex, sessions } = new Stage()
   assert.equal(reflex.sockets.size, 0)
   sessions.configure([need(), need({ name: 'q', address: '192.0.2.3' }), need({ name: 'r', link: null })])
@@ -216,7 +221,7 @@ test('sockets are shared, opened when they are needed first, and closed once nob
 })
 
 for (const what of ['socket', 'session'] as const) {
-  test(`a ${what} that cannot be opened is one line in the log, and tried again while it is needed`, async () => {
+  test(`BfdSessionManager logs once and keeps retrying when a ${what} cannot be opened`, async () => {
     const { clock, reflex, sessions, lines } = new Stage()
     reflex.refuse[what] = 'the port is taken'
     sessions.configure([need()])
@@ -232,7 +237,7 @@ for (const what of ['socket', 'session'] as const) {
   })
 }
 
-test('one that cannot be opened and is not needed any more is not tried again', async () => {
+test('BfdSessionManager stops retrying a failed session after it is removed from the configuration', async () => {
   const { clock, reflex, sessions, lines } = new Stage()
   reflex.refuse = { socket: 'the port is taken' }
   sessions.configure([need()])
@@ -242,7 +247,7 @@ test('one that cannot be opened and is not needed any more is not tried again', 
   assert.deepEqual([lines.length, reflex.sockets.size], [1, 0])
 })
 
-test('whose interface is gone is opened anew once it is down, on a socket of its own time', async () => {
+test('BfdSessionManager reopens a session on a new socket once it is down after losing its interface', async () => {
   const inVrf = need({ device: 'red' })
   const stage = new Stage(inVrf)
   stage.comeUp()
@@ -250,7 +255,11 @@ test('whose interface is gone is opened anew once it is down, on a socket of its
   stage.reflex.cutOff.add(session ?? 0)
   stage.sessions.configure([inVrf])
   assert.equal(stage.reflex.open.length, 1)
-  assert.equal(stage.reflex.at(session ?? 0).closed, false, 'while it is up it finds by itself that nothing comes')
+  assert.equal(
+    stage.reflex.at(session ?? 0).closed,
+    false,
+    'a session that is Up must be left to detect the loss by timeout',
+  )
   stage.reflex.listener?.onSilence(session ?? 0)
   await stage.clock.advance(5000)
   assert.equal(stage.reflex.at(session ?? 0).closed, true)
@@ -264,7 +273,7 @@ test('whose interface is gone is opened anew once it is down, on a socket of its
   assert.equal(stage.reflex.sessions.size, 2)
 })
 
-test('echoes: begun when both want them, at the slower pace, and ended with the session', () => {
+test('BFD echo starts when both sides enable it, uses the slower interval and stops with the session', () => {
   const { reflex, sessions, reports, say, comeUp } = bound(new Stage(echoing()))
   const [only] = reflex.open
   assert.equal(only?.echo, null)
@@ -281,14 +290,14 @@ test('echoes: begun when both want them, at the slower pace, and ended with the 
   assert.deepEqual(reports, ['up p', 'neighborDown p: BFD: the peer says it is down (Path Down)'])
 })
 
-test('echoes: none over several hops, nor announced', () => {
+test('BFD echo is neither sent nor advertised in multihop sessions', () => {
   const { reflex, comeUp } = bound(new Stage(echoing({ link: null })))
   comeUp(INVITED)
   assert.equal(reflex.open[0]?.echo, null)
   assert.deepEqual(Buffer.from(reflex.open[0]?.orders?.packet.subarray(20, 24) ?? []), Buffer.alloc(4))
 })
 
-test('echoes: when they come back no more, the session is down', () => {
+test('BFD session goes down when echo packets stop returning', () => {
   const { reflex, reports, comeUp } = bound(new Stage(echoing()))
   comeUp(INVITED)
   reflex.echoIn = 1
@@ -298,7 +307,7 @@ test('echoes: when they come back no more, the session is down', () => {
   assert.equal(reflex.open[0]?.echo, null)
 })
 
-test('echoes: where none ever comes back the session stays, and control packets are watched as fast as before', () => {
+test('BFD session stays Up and restores the control packet detection time if no echo packet ever returns', () => {
   const { reflex, sessions, reports, comeUp, say, linesAbout } = bound(new Stage(echoing()))
   comeUp(INVITED)
   assert.equal([...sessions.views()][0]?.detectMs, 3000)
@@ -308,7 +317,7 @@ test('echoes: where none ever comes back the session stays, and control packets 
   assert.equal(linesAbout('bfdNoEcho').length, 1)
 })
 
-test('echoes: where the reflex cannot send them, control packets are watched', () => {
+test('BFD session falls back to control packets if the fast path cannot send echo packets', () => {
   const { reflex, sessions, reports, comeUp, say, linesAbout } = bound(new Stage(echoing()))
   reflex.refuse = { echo: 'CAP_NET_RAW is missing' }
   comeUp(INVITED)
@@ -318,7 +327,7 @@ test('echoes: where the reflex cannot send them, control packets are watched', (
   assert.match(linesAbout('bfdNoEcho')[0] ?? '', /does without echoes: CAP_NET_RAW is missing/)
 })
 
-test('two sessions with one peer: a packet without our discriminator goes to whom it is for', () => {
+test('BfdSessionManager demultiplexes packets without Your Discriminator between two sessions to one peer', () => {
   const stage = new Stage(need(), need({ name: 'q', local: '192.0.2.9' }))
   const [first = 0, second = 0] = [...stage.reflex.sessions.keys()]
   const views = () => [...stage.sessions.views()].map(({ state, remoteDiscriminator }) => [state, remoteDiscriminator])
@@ -340,7 +349,7 @@ test('two sessions with one peer: a packet without our discriminator goes to who
   assert.equal(stage.sessions.drops()['unproven'], 2)
 })
 
-test('a least TTL that cannot be changed stays, and so does the session', () => {
+test('BfdSessionManager keeps the session and its old minimum TTL if changing the TTL fails', () => {
   const { reflex, sessions, comeUp, linesAbout } = bound(new Stage(far(254)))
   comeUp()
   reflex.refuse = { session: 'no memory' }
@@ -353,7 +362,7 @@ test('a least TTL that cannot be changed stays, and so does the session', () => 
   assert.notEqual(reflex.open[0]?.orders, null)
 })
 
-test('what is told of sessions that are gone, or never were, is for nobody', () => {
+test('BfdSessionManager ignores fast path events for removed and unknown sessions', () => {
   const { reflex, sessions, reports, comeUp, say } = bound(new Stage(need()))
   comeUp()
   const [id = 0] = [...reflex.sessions.keys()]
@@ -368,7 +377,7 @@ test('what is told of sessions that are gone, or never were, is for nobody', () 
   assert.equal(sessions.drops()['unknownSession'], 1)
 })
 
-test('a pause is one line in the log, and those of a minute after it are another', async () => {
+test('BfdSessionManager logs the first stall and aggregates those of the next minute into one line', async () => {
   const { clock, reflex, reports, linesAbout } = bound(new Stage(need()))
   for (let i = 0; i < 100; i++) reflex.listener?.onPaused(60)
   await clock.advance(60_000)
@@ -379,8 +388,8 @@ test('a pause is one line in the log, and those of a minute after it are another
   )
 })
 
-/** Discriminators are unique and not 0. */
-test('chances that repeat themselves make no two equal discriminators', () => {
+/** Discriminators must be unique and non-zero. */
+test('BfdSessionManager allocates unique discriminators even if the random source repeats', () => {
   const stage = new Stage(
     ...Array.from({ length: 50 }, (_, at) => need({ name: `p${at}`, address: `192.0.2.${at + 2}` })),
   )
@@ -389,7 +398,7 @@ test('chances that repeat themselves make no two equal discriminators', () => {
   assert.ok(ids.every((id) => id > 0 && id <= 0xffff_ffff))
 })
 
-/** Binds the methods, so that tests can destructure them. */
+/** Binds the fixture's methods so that tests can destructure them. */
 function bound(stage: Stage) {
   const { clock, reflex, sessions, reports, lines } = stage
   const say = stage.say.bind(stage)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * BFD with BGP peers: RFC 5881 over one hop (UDP 3784, TTL 255), RFC 5883 over several (UDP 4784). fsm.ts runs a
- * session; the reflex sends, receives and checks deadlines. This file decides which sessions exist, and reports their
- * changes.
+ * Manages the BFD sessions with BGP peers: single-hop (RFC 5881, UDP 3784, TTL 255) and multihop (RFC 5883, UDP 4784).
+ * This file decides which sessions exist and reports their transitions. fsm.ts implements each session, and the fast
+ * path sends and receives packets and checks detection deadlines.
  */
 import type { BfdArrival, BfdReflex, ReflexId } from '../lib/bfd-reflex.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
@@ -21,38 +21,46 @@ export type { BfdNeed, BfdProfileTimers } from './need.ts'
 export type { BfdView } from './session-view.ts'
 
 export type BfdSessionsOptions = Readonly<{
-  /** Belongs to this object, which listens to it and closes it. */
+  /** BFD fast path. The manager owns it: it subscribes to its events and closes it. */
   reflex: BfdReflex
   clock: Clock
-  /** In [0, 1), hard to guess: the discriminators that distinguish the packets of a session are random. */
+  /** Returns an unpredictable number in [0, 1), used to generate session discriminators. */
   random: () => number
   log: Log
   onUp(names: readonly string[]): void
   /**
-   * Called once for each time that the session was Up, unless the peer has switched BFD off or no BGPPeer needs the
-   * session any more. `peerIndependent`: the peer's forwarding goes on when its BFD and BGP speaker ends (RFC 5882
-   * §4.3).
+   * Called once each time a session leaves Up, unless the peer disabled BFD or no BGPPeer needs the session any longer.
+   * `peerIndependent` is true if the peer's forwarding continues when its BFD and BGP daemon stops (RFC 5882 §4.3).
    */
   onDown(names: readonly string[], why: string, how: Readonly<{ diag: Diag; peerIndependent: boolean }>): void
-  /** The peer may only have restarted BFD. Whoever finds by other means that the path is broken calls `onBroken`. */
+  /**
+   * Called when a session went down but the peer may only have restarted BFD. The callee invokes `onBroken` if it finds
+   * by other means that the path has failed.
+   */
   onDoubt?(name: string, onBroken: () => void): void
 }>
 
-/** Why a packet was ignored: malformed, for none of our sessions, or possibly from a stranger. */
+/**
+ * Reason why a received BFD packet was dropped: it is malformed, matches no session, or may be spoofed (`unproven`).
+ */
 export type BfdDrop = Malformation | 'unknownSession' | 'unproven'
 
 const RETRY_MS = 5000
 /**
- * The time for a restarted session to come Up again before it counts as down. FRR replaces its session when BGP comes
- * up, and any speaker does so when it restarts. A side that is Down sends once a second (RFC 5880 §6.8.3), so a working
- * path is Up again after two packets from each side.
+ * Grace period for a restarted BFD session to come Up again before it is reported as down. FRR replaces its session
+ * when BGP comes up, and any implementation does so when it restarts. A system in state Down sends once per second (RFC
+ * 5880 §6.8.3), so a working path is Up again after two packets from each side.
  */
 const RESTART_MS = 3000
-/** Pauses of this process are reported together, at most this often. */
+/** Minimum interval between log messages about process stalls. Stalls in between are aggregated. */
 const PAUSES_EVERY_MS = 60_000
-/** RFC 5880 §6.8.16: the peer should hear AdminDown, so it is sent at least three times, at the slow rate. */
+/**
+ * Time for which a removed BFD session keeps sending AdminDown (RFC 5880 §6.8.16). It allows at least three packets at
+ * the slow rate.
+ */
 const LEAVING_MS = 2500
 
+/** Creates, reconfigures and closes the BFD sessions with BGP peers, and reports when they go up or down. */
 export class BfdSessions {
   readonly #options: BfdSessionsOptions
   readonly #ports: BfdPorts
@@ -60,13 +68,16 @@ export class BfdSessions {
   readonly #places = new Map<string, PeerSession>()
   readonly #names = new Map<string, PeerSession>()
   readonly #drops = new Map<BfdDrop, number>()
-  /** Sessions that still send AdminDown, with the timer that closes them. */
+  /** Removed sessions that are still sending AdminDown, each with the timer that closes it. */
   readonly #leaving = new Map<PeerSession, Timer>()
-  /** BGPPeers whose peer has restarted BFD, until they count as down. By name, as their session may change. */
+  /**
+   * BGPPeers whose router restarted BFD and is within the grace period. Keyed by name because the session may change
+   * meanwhile.
+   */
   readonly #doubts = new Map<string, Readonly<{ timer: Timer; need: BfdNeed }>>()
   #retry: Timer | null = null
   #closed = false
-  /** The unreported time of pauses, and when it may be reported. */
+  /** Stall time not yet logged, and the earliest monotonic time for the next log message. */
   #pausedMs = 0
   #nextPauseMs = Number.NEGATIVE_INFINITY
 
@@ -83,8 +94,9 @@ export class BfdSessions {
   }
 
   /**
-   * Sets the sessions. Unchanged ones are not disturbed, and other intervals are negotiated while the session stays Up.
-   * A BGPPeer that joins a session in state Up causes no `onUp`: see `isUp`.
+   * Reconciles the BFD sessions with the given configs. Unchanged sessions are left alone, and changed intervals are
+   * negotiated while the session stays Up. `onUp` is not called for a BGPPeer that joins a session that is already Up;
+   * use `isUp` for that.
    */
   configure(needs: readonly BfdNeed[]): void {
     if (this.#closed) return
@@ -106,17 +118,23 @@ export class BfdSessions {
     this.#closeUnneeded()
   }
 
-  /** Whether the session of this BGPPeer is Up; null: it has none. */
+  /** Returns whether the BFD session of the named BGPPeer is Up, or null if the peer has no session. */
   isUp(name: string): boolean | null {
     return this.#names.get(name)?.isUp ?? null
   }
 
-  /** Whether the peer has restarted BFD and may still count as down because of that. */
+  /**
+   * Returns whether the peer has restarted BFD and will be reported as down unless its session recovers within the
+   * grace period.
+   */
   isInDoubt(name: string): boolean {
     return this.#doubts.has(name)
   }
 
-  /** Tells that BGP with this peer is up: see `PeerSession.onSign`. */
+  /**
+   * Records that BGP with the named peer is up, which helps to recognize a replaced BFD session (see
+   * `SharedBfdSession.onLivenessHint`).
+   */
   bgpIsUp(name: string): void {
     this.#names.get(name)?.onSign()
   }
@@ -125,14 +143,14 @@ export class BfdSessions {
     for (const peer of this.#places.values()) yield viewOf(peer, this.#mismatches.describe(peer))
   }
 
-  /** Ignored packets since the start, by reason, including the reflex's reasons. */
+  /** Returns the number of dropped BFD packets since startup by reason, including those dropped by the fast path. */
   drops(): Readonly<Record<string, number>> {
     const reasons: readonly BfdDrop[] = [...MALFORMATIONS, 'unknownSession', 'unproven']
     const here = Object.fromEntries(reasons.map((drop) => [drop, this.#drops.get(drop) ?? 0]))
     return { ...here, ...this.#options.reflex.counters().dropped }
   }
 
-  /** Ends all sessions with AdminDown, so that no peer sees a failure, and closes the reflex. May be repeated. */
+  /** Ends all BFD sessions with AdminDown, so that no peer detects a failure, and closes the fast path. Idempotent. */
   close(): void {
     if (this.#closed) return
     this.#closed = true
@@ -146,7 +164,8 @@ export class BfdSessions {
   }
 
   #begin(shared: SharedNeed): PeerSession {
-    // The reflex would give packets of the new session to the one that still sends AdminDown.
+    // Close any old session to this endpoint first. Otherwise the fast path would deliver the new session's packets to
+    // the one that is still sending AdminDown.
     for (const leaving of this.#leaving.keys()) {
       if (sideOf(leaving.shared.need) === sideOf(shared.need)) this.#gone(leaving)
     }
@@ -173,7 +192,7 @@ export class BfdSessions {
     }
   }
 
-  /** Opens sessions that could not be opened, and reopens those that have lost their interface. */
+  /** Opens the sessions that are not open yet, and reopens those whose interface has disappeared. */
   #openMissing(): void {
     this.#retry?.cancel()
     this.#retry = null
@@ -191,7 +210,10 @@ export class BfdSessions {
     })
   }
 
-  /** Closes their sockets, too, unless other sessions use them. Those that are Up detect the loss themselves. */
+  /**
+   * Closes sessions whose interface has disappeared, and their sockets unless other sessions use them. Sessions that
+   * are Up are not passed here because they detect the loss by timeout.
+   */
   #closeCutOff(peers: readonly PeerSession[]): void {
     if (peers.length === 0) return
     for (const peer of peers) {
@@ -262,9 +284,9 @@ export class BfdSessions {
   }
 
   /**
-   * With two sessions to one peer, from two addresses of ours, a packet without our discriminator may be for either,
-   * and the reflex gives it to one of them. It belongs to the session that knows the sender, else to one that knows no
-   * peer yet.
+   * Returns the session to which a received packet belongs. With two sessions to one peer from different local
+   * addresses, a packet without our discriminator is ambiguous, and the fast path matches it to either. Prefers the
+   * session that knows the sender's discriminator, then one that has no remote discriminator yet.
    */
   #meant(told: PeerSession, packet: ControlPacket): PeerSession {
     if (packet.yourId !== 0 || told.session.remoteId === packet.myId) return told
@@ -287,14 +309,17 @@ export class BfdSessions {
     }
     this.#tryLater()
     const { why, diag, isSwitchedOff, isRestart, peerIndependent } = turn
-    // If this ends a BGP session, that is a line of its own.
+    // Debug level is enough: a BGP session that ends as a result is logged separately.
     log.debug?.(`BFD with ${place} is down: ${why}`, { event: 'bfdDown', bgpPeers: names })
     const tell = (whom: readonly string[]) => onDown(whom, `BFD: ${why}`, { diag, peerIndependent })
     if (isRestart) for (const name of names) this.#doubt(name, need, () => tell([name]))
     else if (!isSwitchedOff) tell(names)
   }
 
-  /** A restarted session says nothing about the path if it comes Up soon. `tell` is called if it does not. */
+  /**
+   * Starts the grace period after a peer restarted BFD, which does not indicate a path failure if the session recovers
+   * soon. Calls `reportDown` if it does not.
+   */
   #doubt(name: string, need: BfdNeed, tell: () => void): void {
     const late = () => {
       if (this.#doubts.get(name) !== doubt) return
@@ -307,7 +332,10 @@ export class BfdSessions {
     this.#options.onDoubt?.(name, late)
   }
 
-  /** A doubt remains if another session leads to the same router. It ends without a session, or with one that is Up. */
+  /**
+   * Returns whether a restart grace period still applies after reconfiguration. It does if the BGPPeer has a session to
+   * the same router and that session is not Up.
+   */
   #isStillInDoubt(name: string): boolean {
     const [before, now] = [this.#doubts.get(name)?.need, this.#names.get(name)]
     if (!before || !now || now.isUp) return false
@@ -322,7 +350,10 @@ export class BfdSessions {
     }
   }
 
-  /** Sessions that still send AdminDown get no more events. */
+  /**
+   * Calls `callback` with the session that has the given fast path ID. Removed sessions that are still sending
+   * AdminDown are skipped.
+   */
   #with(id: ReflexId, act: (peer: PeerSession) => void): void {
     const peer = this.#sessionOf(id)
     if (peer) act(peer)
@@ -332,12 +363,15 @@ export class BfdSessions {
     return this.#places.values().find((peer) => peer.id === id)
   }
 
-  /** Whether the session still sends AdminDown: its peer may not have heard it yet, or may send AdminDown, too. */
+  /**
+   * Returns whether the ID belongs to a removed session that is still sending AdminDown. Its peer may not have received
+   * that yet, or may send AdminDown too.
+   */
   #isLeaving(id: ReflexId | null): boolean {
     return this.#leaving.keys().some((peer) => id !== null && peer.id === id)
   }
 
-  /** On a node with a part of a processor there may be ten pauses a second. */
+  /** Logs process stalls with a rate limit, because a CPU-throttled node can stall ten times per second. */
   #onPaused(pausedMs: number): void {
     const { clock, log } = this.#options
     this.#pausedMs += pausedMs

@@ -1,21 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The state variables of a BFD session. Section numbers refer to RFC 5880. */
+/** Defines the state variables of a BFD session. Section numbers refer to RFC 5880. */
 import type { BfdState, Diag } from './codec.ts'
 
-/** The timer parameters that one system advertises (§4.1). Intervals are in microseconds. */
+/** The BFD timer parameters that one system advertises (RFC 5880 §4.1). Intervals are in microseconds. */
 export type BfdTimers = Readonly<{ desiredMinTxUs: number; requiredMinRxUs: number; detectMult: number }>
 
 /**
- * A `passive` session sends nothing until it receives a packet from the peer (§6.1). `echoUs` is the desired interval
- * between Echo packets in microseconds; 0 disables the Echo function.
+ * The role of the local system in a BFD session. A `passive` session sends nothing until it receives a packet from the
+ * peer (RFC 5880 §6.1). `echoUs` is the desired interval between Echo packets in microseconds; 0 disables the Echo
+ * function.
  */
 export type Role = Readonly<{ passive: boolean; echoUs: number }>
 
-/** The fields of the last Control packet received from the peer. */
+/** The fields of the last BFD Control packet received from the peer. */
 export type Remote = BfdTimers &
   Readonly<{ requiredMinEchoRxUs: number; diag: Diag; demand: boolean; controlPlaneIndependent: boolean }>
 
-/** The state variables of one session (§6.8.1). */
+/** The state variables of one BFD session (RFC 5880 §6.8.1). */
 export type BfdVariables = Readonly<{
   state: BfdState
   diag: Diag

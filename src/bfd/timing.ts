@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How fast a session sends, and how long it waits for the peer. All times are in microseconds. */
+/**
+ * Computes the transmit interval and detection time of a BFD session (RFC 5880 §6.8). All times are in microseconds.
+ */
 import type { BfdEcho } from '../lib/bfd-reflex.ts'
 import type { BfdTimers, BfdVariables } from './state.ts'
 
-/** §6.8.3: the shortest interval while not Up, so that an absent peer costs little. */
+/** Minimum BFD transmit interval while a session is not Up, which keeps an absent peer cheap (RFC 5880 §6.8.3). */
 export const SLOW_US = 1_000_000
 
 /**
- * The timers in our packets (§6.8.3). While not Up we send slowly. While our echoes run, the peer need not send faster
- * than that either, because the echoes detect its failure. We keep our own pace, because the peer may have only our
- * packets to detect our failure.
+ * Returns the timers to advertise in BFD control packets (RFC 5880 §6.8.3). The transmit interval is at least one
+ * second while the session is not Up. While the echo function is active, so is the required receive interval, because
+ * echo packets detect the peer's failure. Our transmit rate stays unchanged then, because the peer may depend on
+ * control packets to detect our failure.
  */
 export function announcedTimers(session: BfdVariables): BfdTimers {
   const { desiredMinTxUs, requiredMinRxUs, detectMult } = session.timers
@@ -20,41 +23,51 @@ export function announcedTimers(session: BfdVariables): BfdTimers {
   }
 }
 
-/** §6.1, §6.8.7: a passive side sends nothing until it has heard the peer. */
+/**
+ * Returns whether the BFD session may send packets. A passive system sends nothing until it has received a packet from
+ * the peer (RFC 5880 §6.1, §6.8.7).
+ */
 export function maySpeak({ role, remoteId }: BfdVariables): boolean {
   return !role.passive || remoteId !== 0
 }
 
-/** §6.8.7: the time between our packets, before jitter: the slower of what we want and the peer accepts. 0: none. */
+/**
+ * Returns the BFD transmit interval in microseconds before jitter: the larger of the local desired interval and the
+ * peer's required interval (RFC 5880 §6.8.7). Returns 0 if no periodic packets are sent.
+ */
 export function intervalUs(session: BfdVariables): number {
   const { remote, earlier } = session
   if (remote?.requiredMinRxUs === 0 || isDemanded(session) || !maySpeak(session)) return 0
   const announced = announcedTimers(session).desiredMinTxUs
-  // §6.8.3: we slow down only after the peer has agreed.
+  // RFC 5880 §6.8.3: slow down only after the peer has acknowledged the change.
   const wanted = earlier ? Math.min(announced, earlier.desiredMinTxUs) : announced
   return Math.max(wanted, remote?.requiredMinRxUs ?? 1)
 }
 
-/** §6.8.7: a peer in demand mode wants no packets except answers to its polls, and our polls. */
+/**
+ * Returns whether the peer's Demand mode suppresses periodic packets, so that only Polls and responses to Polls are
+ * sent (RFC 5880 §6.8.7).
+ */
 function isDemanded({ state, remoteState, remote, polling }: BfdVariables): boolean {
   return remote?.demand === true && state === 'Up' && remoteState === 'Up' && !polling
 }
 
 /**
- * §6.8.4: how long the peer may be silent: its multiplier times the slower of its sending interval and the interval
- * that we accept. 0: there is no deadline.
+ * Returns the BFD detection time in microseconds: the peer's multiplier times the larger of its transmit interval and
+ * the local required receive interval (RFC 5880 §6.8.4). Returns 0 if there is no deadline.
  */
 export function detectUs(session: BfdVariables): number {
   const { state, remote, earlier } = session
   if (!remote || state === 'AdminDown') return 0
-  // §6.8.3: we expect more packets only after the peer has agreed.
+  // RFC 5880 §6.8.3: expect a higher packet rate only after the peer has acknowledged the change.
   const required = Math.max(announcedTimers(session).requiredMinRxUs, earlier?.requiredMinRxUs ?? 0)
   return remote.detectMult * Math.max(required, remote.desiredMinTxUs)
 }
 
 /**
- * Our echoes (§6.8.9): only while Up, if the peer allows them, and no faster than it accepts. Our own multiplier says
- * how many may be lost (§6.8.5 leaves that to us). Null: none are sent.
+ * Returns the interval and detection time of the BFD echo function, or null if it is inactive. Echo runs only while the
+ * session is Up and the peer accepts it, and no faster than the peer allows (RFC 5880 §6.8.9). The local multiplier
+ * sets the tolerated loss, which §6.8.5 leaves to the implementation.
  */
 export function echoOf({ state, remote, role, timers, echoUseless }: BfdVariables): BfdEcho | null {
   const invited = remote?.requiredMinEchoRxUs ?? 0

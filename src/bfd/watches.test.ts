@@ -18,10 +18,10 @@ const B = '192.0.2.2'
 
 type Overrides = Partial<Pick<WatchesOptions, 'key' | 'intervalMs' | 'multiplier' | 'random'>>
 
-/** The metadata that the ring distributes: the number of the last process at each address. */
+/** Simulated memberlist metadata: the instance ID of the latest process at each address. */
 const starts = new Map<string, string>()
 
-/** Seeds that differ for each speaker and each start. */
+/** Counter that gives every speaker instance a different random seed. */
 let seeds = 0
 function randomFrom(seed: number): () => number {
   let state = seed
@@ -31,14 +31,14 @@ function randomFrom(seed: number): () => number {
   }
 }
 
-/** The watches of a speaker on a simulated host. Its name is its address. */
+/** The BFD mesh of one speaker on a simulated host. The speaker's name is its address. */
 class Speaker {
   readonly reports: string[] = []
   readonly lines: string[] = []
   readonly clock: PausingClock
   readonly reflex: SimBfdReflex
   readonly watches: Watches
-  /** The datagrams that it sent, and its socket, for replays. */
+  /** Datagrams that the speaker has sent. They and its socket are exposed for replay attacks. */
   readonly said: Uint8Array[] = []
   socket: Datagrams | undefined
 
@@ -100,7 +100,7 @@ function newWorld(): World {
   return { clock, network: new SimNetwork(clock) }
 }
 
-/** Two speakers that watch each other. */
+/** Starts two speakers with a BFD mesh session between them. */
 async function pair(ofA: Overrides = {}, ofB: Overrides = {}): Promise<Pair> {
   const { clock, network } = newWorld()
   const a = new Speaker({ clock, network }, A, ofA)
@@ -111,20 +111,23 @@ async function pair(ofA: Overrides = {}, ofB: Overrides = {}): Promise<Pair> {
   return { clock, network, a, b }
 }
 
-/** Ends the process and its host at the same moment. */
+/** Kills a speaker's process and its host simultaneously. */
 function kill({ network }: World, speaker: Speaker, address: string): void {
   network.kill(address)
   speaker.clock.kill()
 }
 
-/** The packet in a datagram of the simulator, which has the TTL before it and the seal behind it. */
+/**
+ * Decodes the BFD packet in a simulated datagram, which has a TTL byte before the packet and an authentication tag
+ * after it.
+ */
 const packetIn = (datagram: Uint8Array) => {
   const packet = decode(datagram.subarray(1))
   assert.ok(!('malformed' in packet))
   return packet
 }
 
-test('two that know of each other are Up at once, and agree on their pace', async () => {
+test('BFD mesh session comes Up as soon as both speakers configure each other, and negotiates intervals', async () => {
   const { clock, network } = newWorld()
   const a = new Speaker({ clock, network }, A)
   const b = new Speaker({ clock, network }, B)
@@ -139,7 +142,7 @@ test('two that know of each other are Up at once, and agree on their pace', asyn
   assert.deepEqual([...a.watches.states()], [state])
 })
 
-test('in peace nobody is told anything, and no packet says anything new', async () => {
+test('BFD mesh reports nothing to JavaScript and repeats one packet in steady state', async () => {
   const { clock, a, b } = await pair()
   const [told, said] = [a.watches.counters().told, b.said.length]
   await clock.advance(10_000)
@@ -150,7 +153,7 @@ test('in peace nobody is told anything, and no packet says anything new', async 
   assert.equal(packetIn(b.said.at(-1) ?? new Uint8Array()).poll, false)
 })
 
-test('one that crashes is lost within its detection time, once', async () => {
+test('BFD mesh reports a crashed speaker as lost once, within the detection time', async () => {
   const { clock, network, a, b } = await pair()
   kill({ clock, network }, b, B)
   const sinceMs = clock.monotonicMs()
@@ -161,7 +164,7 @@ test('one that crashes is lost within its detection time, once', async () => {
   assert.deepEqual(a.reports, [`up ${B}`, `lost ${B}`])
 })
 
-test('one that never was Up is never lost', async () => {
+test('BFD mesh does not report a speaker as lost if its session never came Up', async () => {
   const { clock, network } = newWorld()
   const a = new Speaker({ clock, network }, A)
   const b = new Speaker({ clock, network }, B)
@@ -174,7 +177,7 @@ test('one that never was Up is never lost', async () => {
   assert.deepEqual(a.reports, [])
 })
 
-test('one that starts anew is not listened to until its number is known; then it is watched anew, and was not lost', async () => {
+test('BFD mesh ignores a restarted speaker until its instance ID is known, then reconnects without reporting a loss', async () => {
   const { clock, network, a, b } = await pair()
   kill({ clock, network }, b, B)
   const again = new Speaker({ clock, network }, B)
@@ -189,7 +192,7 @@ test('one that starts anew is not listened to until its number is known; then it
   assert.deepEqual([a.reports, again.reports], [[`up ${B}`, `up ${B}`], [`up ${A}`]])
 })
 
-test('one that closes, or watches us no more, is not lost', async () => {
+test('BFD mesh does not report a speaker as lost if it shuts down or removes the session', async () => {
   for (const end of ['close', 'set'] as const) {
     const { clock, a, b } = await pair()
     if (end === 'close') b.watches.close()
@@ -200,7 +203,7 @@ test('one that closes, or watches us no more, is not lost', async () => {
   }
 })
 
-test('the farewell is said three times, as nobody answers it', async () => {
+test('BFD mesh sends AdminDown three times on close', async () => {
   const { b } = await pair()
   const before = b.said.length
   b.watches.close()
@@ -208,7 +211,7 @@ test('the farewell is said three times, as nobody answers it', async () => {
   assert.deepEqual(farewells, ['AdminDown', 'AdminDown', 'AdminDown'])
 })
 
-test('where one hears nothing, it alone takes the other for lost; both are Up again when it hears', async () => {
+test('BFD mesh reports one-way packet loss only on the receiving side, and both sides recover afterwards', async () => {
   const { clock, network, a, b } = await pair()
   network.setLoss(B, A, 1)
   await clock.advance(3000)
@@ -216,13 +219,13 @@ test('where one hears nothing, it alone takes the other for lost; both are Up ag
   assert.deepEqual([a.isUp(B), b.isUp(A)], [false, false])
   const said = a.said.length + b.said.length
   await clock.advance(10_000)
-  assert.ok(a.said.length + b.said.length - said <= 2 * 14, 'not Up, neither sends more than once a second')
+  assert.ok(a.said.length + b.said.length - said <= 2 * 14, 'each side must send at most once per second while not Up')
   network.setLoss(B, A, 0)
   await clock.advance(1100)
   assert.deepEqual([a.isUp(B), b.isUp(A)], [true, true])
 })
 
-test('a partition is noticed on both sides, and its end', async () => {
+test('BFD mesh detects a network partition on both sides and recovers when it heals', async () => {
   const { clock, network, a, b } = await pair()
   network.partition([A], [B])
   await clock.advance(405)
@@ -238,7 +241,7 @@ test('a partition is noticed on both sides, and its end', async () => {
   assert.deepEqual([a.isUp(B), b.isUp(A)], [true, true])
 })
 
-test('of two with other settings the slower counts, and each is patient by the multiplier of the other', async () => {
+test('BFD mesh negotiates the slower interval and derives the detection time from the remote multiplier', async () => {
   const { clock, network, a, b } = await pair({}, { intervalMs: 300, multiplier: 2 })
   assert.deepEqual(
     [...a.watches.states(), ...b.watches.states()].map(({ intervalMs, detectMs }) => [intervalMs, detectMs]),
@@ -254,7 +257,7 @@ test('of two with other settings the slower counts, and each is patient by the m
   assert.deepEqual(a.reports, [`up ${B}`, `lost ${B}`])
 })
 
-test('while JavaScript is busy for a second nobody is lost', async () => {
+test('BFD mesh sessions survive an event loop that is blocked for one second', async () => {
   const { clock, a, b } = await pair()
   a.reflex.setBusy(true)
   await clock.advance(1000)
@@ -263,7 +266,7 @@ test('while JavaScript is busy for a second nobody is lost', async () => {
   assert.deepEqual([a.reports, b.reports], [[`up ${B}`], [`up ${A}`]])
 })
 
-test('one that is stopped is lost, and does not take others for lost when it goes on', async () => {
+test('BFD mesh reports a suspended speaker as lost, but that speaker reports no loss when it resumes', async () => {
   const { clock, network, a, b } = await pair()
   b.clock.stop()
   network.suspend(B)
@@ -276,13 +279,13 @@ test('one that is stopped is lost, and does not take others for lost when it goe
   assert.deepEqual([a.isUp(B), b.isUp(A)], [true, true])
 })
 
-test('what stays in the set is not disturbed; another address is another session', async () => {
+test('BFD mesh keeps sessions with unchanged peers and replaces a session whose endpoint changes', async () => {
   const { clock, a, b } = await pair()
   const said = b.said.length
   b.watch(A, '192.0.2.3')
   b.watch(A, '192.0.2.3')
   await clock.advance(1)
-  assert.equal(b.said.length - said, 1, 'one to the new one')
+  assert.equal(b.said.length - said, 1, 'expected exactly one packet, to the new peer')
   assert.equal(b.isUp(A), true)
   a.watches.set([{ name: B, address: B, port: PORT + 1, start: starts.get(B) ?? '' }])
   assert.equal(a.isUp(B), false)
@@ -290,11 +293,11 @@ test('what stays in the set is not disturbed; another address is another session
 })
 
 const STRANGERS: [string, Overrides, Overrides][] = [
-  ['another key', {}, { key: Uint8Array.of(9) }],
-  ['no key, where we have one', {}, { key: null }],
+  ['a different gossip key', {}, { key: Uint8Array.of(9) }],
+  ['no gossip key while the local speaker has one', {}, { key: null }],
 ]
 for (const [name, ofA, ofB] of STRANGERS) {
-  test(`one with ${name} is not listened to`, async () => {
+  test(`BFD mesh rejects packets from a speaker with ${name}`, async () => {
     const { clock, a, b } = await pair(ofA, ofB)
     await clock.advance(5000)
     assert.deepEqual([a.isUp(B), b.isUp(A), a.reports, b.reports], [false, false, [], []])
@@ -303,12 +306,12 @@ for (const [name, ofA, ofB] of STRANGERS) {
   })
 }
 
-test('two without keys watch each other', async () => {
+test('BFD mesh session comes Up between two speakers without a gossip key', async () => {
   const { a, b } = await pair({ key: null }, { key: null })
   assert.deepEqual([a.isUp(B), b.isUp(A)], [true, true])
 })
 
-/** Sends each of these datagrams a hundred times a second from a host. */
+/** Sends each datagram to speaker A 100 times per second from the given socket, for `forMs` milliseconds. */
 async function flood(
   { clock }: World,
   socket: Datagrams,
@@ -321,17 +324,17 @@ async function flood(
   }
 }
 
-/** Recorded packets that an attacker sends to A in the name of B. */
+/** Recorded packets that an attacker replays to A with B's source address. */
 const REPLAYS: [string, (pair: Pair, earlier: Pair) => readonly Uint8Array[]][] = [
-  ['all that B has said to A', ({ b }) => b.said],
-  ['its first words', ({ b }) => b.said.slice(0, 1)],
-  ['what it says in peace', ({ b }) => b.said.slice(-1)],
-  ['all that B has said in an earlier process, its farewell included', (_, { b }) => b.said],
-  ['what A itself has said', ({ a }) => a.said],
-  ['what A itself has said in an earlier process', (_, { a }) => a.said],
+  ['all packets from B to A', ({ b }) => b.said],
+  ['the first packet from B', ({ b }) => b.said.slice(0, 1)],
+  ['a steady-state packet from B', ({ b }) => b.said.slice(-1)],
+  ['all packets from an earlier process of B, including its AdminDown', (_, { b }) => b.said],
+  ['the packets that A itself sent', ({ a }) => a.said],
+  ['the packets of an earlier process of A', (_, { a }) => a.said],
 ]
 for (const [name, pick] of REPLAYS) {
-  test(`sent again, 100 times a second: ${name}. Nothing changes, and JavaScript does not hear of it`, async () => {
+  test(`BFD mesh fast path drops a replay flood without a state change: ${name}`, async () => {
     const earlier = await pair()
     earlier.b.watches.close()
     const all = await pair()
@@ -344,14 +347,14 @@ for (const [name, pick] of REPLAYS) {
   })
 }
 
-/** A socket at B's address after B has died. */
+/** Kills speaker B and returns a new socket bound to its address. */
 async function successorOf(world: World, b: Speaker): Promise<Datagrams> {
   kill(world, b, B)
   const local = { address: B, port: PORT }
   return await world.network.host(B).bindDatagrams({ local, onReceived: () => {}, onFault: () => {} })
 }
 
-test('sent again when it is dead, what one has said hides that from nobody', async () => {
+test('BFD mesh detects a dead speaker although its packets are replayed', async () => {
   const all = await pair()
   const said = [...all.b.said]
   const attacker = await successorOf(all, all.b)
@@ -361,7 +364,7 @@ test('sent again when it is dead, what one has said hides that from nobody', asy
   assert.deepEqual(all.a.reports, [`up ${B}`, `lost ${B}`])
 })
 
-test('sent again to a session that was opened anew with the same process, it makes nobody look alive', async () => {
+test('BFD mesh does not bring a reopened session Up on replayed packets of the same remote process', async () => {
   const all = await pair()
   const said = [...all.b.said]
   all.a.watch()
@@ -371,7 +374,7 @@ test('sent again to a session that was opened anew with the same process, it mak
   assert.deepEqual([all.a.isUp(B), all.a.reports], [false, [`up ${B}`]])
 })
 
-test('what one says to another is nothing to a third', async () => {
+test('BFD mesh rejects packets that were addressed to a different speaker', async () => {
   const C = '192.0.2.3'
   const all = await pair()
   const c = new Speaker(all, C)
@@ -384,7 +387,7 @@ test('what one says to another is nothing to a third', async () => {
   assert.deepEqual([all.a.reports, all.a.watches.counters().told], [[`up ${B}`], told])
 })
 
-test('forged: packets without a seal, or with one of another key, change nothing', async () => {
+test('BFD mesh rejects forged packets with a missing or wrong authentication tag', async () => {
   const { clock, a, b } = await pair()
   const last = packetIn(b.said.at(-1) ?? new Uint8Array())
   const forged = encode({ ...last, state: 'Down', diag: 'none' })
@@ -398,7 +401,7 @@ test('forged: packets without a seal, or with one of another key, change nothing
   assert.equal(a.watches.counters().unproven - before, 3)
 })
 
-test('polls are answered until the answer is heard', async () => {
+test('BFD mesh completes the poll sequence despite packet loss', async () => {
   for (const seed of [1, 2, 3, 4, 5]) {
     const clock = new SimClock()
     const network = new SimNetwork(clock, { seed })
@@ -415,7 +418,7 @@ test('polls are answered until the answer is heard', async () => {
   }
 })
 
-test('whoever sends back what he gets is not taken for a speaker', async () => {
+test('BFD mesh does not mistake a UDP echo server for a speaker', async () => {
   const { clock, network } = newWorld()
   const a = new Speaker({ clock, network }, A)
   const echo: Datagrams = await network.host(B).bindDatagrams({
@@ -429,7 +432,7 @@ test('whoever sends back what he gets is not taken for a speaker', async () => {
   assert.ok(a.watches.counters().unproven >= 4)
 })
 
-test('discriminators are not 0 and differ, whatever chance gives', async () => {
+test('BFD mesh allocates unique non-zero discriminators even if the random source is constant', async () => {
   const { clock, network } = newWorld()
   for (const chance of [0, 1 - 2 ** -53]) {
     const address = chance === 0 ? A : B
@@ -443,7 +446,7 @@ test('discriminators are not 0 and differ, whatever chance gives', async () => {
   }
 })
 
-test('a peer of the other IP family is not watched, and that is said once', async () => {
+test('BFD mesh skips a peer of the other IP family and logs that once', async () => {
   const { clock, network } = newWorld()
   const a = new Speaker({ clock, network }, A)
   for (let times = 0; times < 3; times++) a.watch('2001:db8::2', B)
@@ -455,7 +458,7 @@ test('a peer of the other IP family is not watched, and that is said once', asyn
   )
 })
 
-test('after close nothing is sent, and what is asked is answered', async () => {
+test('BFD mesh sends nothing after close, but its state and counters remain readable', async () => {
   const { clock, a } = await pair()
   a.watches.close()
   a.watches.close()

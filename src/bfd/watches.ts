@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Speakers that watch each other by BFD (RFC 5880 asynchronous mode, on a port of our own), so that a dead speaker is
- * noticed in a fraction of a second. A watch that never came Up means nothing: the other speaker may not have one.
+ * Implements the BFD mesh between speakers (RFC 5880 asynchronous mode on a dedicated port), a failure detector that
+ * notices a dead speaker in a fraction of a second. A session that never came Up does not indicate a failure, because
+ * the other speaker may not run one.
  *
- * fsm.ts runs a session; the reflex sends, receives and checks deadlines. The reflex also checks that each packet comes
- * from the other speaker and is new, so the packets are trusted here.
+ * fsm.ts implements each session, and the fast path sends and receives packets and checks detection deadlines. The fast
+ * path also authenticates packets and rejects replays, so this file trusts them.
  */
 import { createHmac } from 'node:crypto'
 import type { BfdReflexCounters } from '../lib/bfd-counters.ts'
@@ -17,30 +18,44 @@ import { initialSession } from './fsm.ts'
 import { LiveSession, newDiscriminator } from './session.ts'
 import { detectUs, intervalUs } from './timing.ts'
 
-/** `start`: the random number of the speaker's process. After a restart the speaker is watched anew. */
+/**
+ * Another speaker with which this one runs a BFD mesh session. `start` is the random instance ID of its process; a new
+ * ID, as after a restart, creates a new session.
+ */
 export type Watched = Readonly<{ name: string; address: string; port: number; start: string }>
 
 export type WatchesOptions = Readonly<{
-  /** Belongs to this object, which listens to it and closes it. */
+  /** BFD fast path. The mesh owns it: it subscribes to its events and closes it. */
   reflex: BfdReflex
   local: SocketAddress
-  /** The random number of this process, which all watched speakers know. */
+  /** Random instance ID of this process, which all mesh peers know. */
   start: string
-  /** The time between packets that this side wants; the slower side decides. */
+  /** Desired interval between packets in milliseconds. The longer interval of the two sides applies. */
   intervalMs: number
-  /** The number of intervals that may pass without a packet. */
+  /** Number of intervals without a packet after which a session goes down (BFD Detect Mult). */
   multiplier: number
-  /** The ring's key, if it has one: packets from senders without it are then rejected. */
+  /**
+   * The memberlist encryption key, or null if there is none. If set, packets from senders without the key are rejected.
+   */
   key: Uint8Array | null
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   random: () => number
   log: Log
   onUp(name: string): void
-  /** Nothing came for the detection time. Called once for each time that the session was Up; it goes on looking. */
+  /**
+   * Called when the detection time of a session that was Up expires, once per outage. The session keeps trying to come
+   * Up again.
+   */
   onLost(name: string): void
-  /** The other speaker has ended a session that was Up: it leaves, does not hear us, or watches us no longer. */
+  /**
+   * Called when the other speaker takes down a session that was Up, because it is leaving, no longer receives our
+   * packets, or has removed us from its mesh peers.
+   */
   onEnded?(name: string): void
-  /** This process was stopped for this long. No speaker counts as dead because of it. */
+  /**
+   * Called after this process was stalled for `pausedMs` milliseconds. No speaker is declared dead because of the
+   * stall.
+   */
   onPaused(pausedMs: number): void
 }>
 
@@ -48,28 +63,32 @@ export type WatchState = Readonly<{
   name: string
   state: BfdState
   diag: Diag
-  /** Between our packets now, before jitter. */
+  /** Current transmit interval in milliseconds, before jitter. */
   intervalMs: number
-  /** How long it may be silent now; 0: it was not heard. */
+  /** Current detection time in milliseconds, or 0 while no packets are received from the speaker. */
   detectMs: number
 }>
 
-/** Speakers may be any number of hops apart, so the TTL is not checked. */
+/** Minimum TTL that disables the TTL check, because speakers may be any number of hops apart. */
 const ANY_TTL = 0
 const SENT_TTL = 255
-/** Of the keys. */
+/** Domain separation label for deriving the BFD mesh authentication keys. */
 const PURPOSE = 'metallb-ts speaker watch 2'
 const KEY_BYTES = 16
 
+/** Runs authenticated BFD sessions with other speakers and reports when a speaker becomes reachable or is lost. */
 export class Watches {
   readonly #options: WatchesOptions
   readonly #socket: ReflexId
-  /** By name. `live` is null if our socket cannot reach the address. */
+  /** Mesh peers by node name. `runner` is null if the local socket cannot reach the peer's address. */
   readonly #peers = new Map<string, Readonly<{ peer: Watched; live: LiveSession | null }>>()
   readonly #names = new Map<ReflexId, string>()
   #closed = false
 
-  /** Binds the socket. Throws Fault<NetworkFault>; the caller then has to close the reflex. */
+  /**
+   * Binds the BFD mesh socket. Throws an OperationalError on network errors, in which case the caller must close the
+   * fast path.
+   */
   constructor(options: WatchesOptions) {
     this.#options = options
     this.#socket = options.reflex.openSocket(options.local, { ttl: SENT_TTL })
@@ -80,7 +99,7 @@ export class Watches {
     })
   }
 
-  /** Sets the watched speakers. Unchanged ones are not disturbed. */
+  /** Sets the speakers with which BFD mesh sessions run. Sessions with unchanged peers are left alone. */
   set(peers: readonly Watched[]): void {
     if (this.#closed) return
     const wanted = new Map(peers.map((peer) => [peer.name, peer]))
@@ -93,19 +112,20 @@ export class Watches {
     }
   }
 
-  /** Whether a packet of the session came within the detection time. */
+  /** Returns whether the BFD session with the named speaker is Up, which implies a packet within the detection time. */
   isUp(name: string): boolean {
     return this.stateOf(name) === 'Up'
   }
 
-  /** Undefined: this speaker is not watched. */
+  /** Returns the state of the BFD session with the named speaker, or undefined if there is no session. */
   stateOf(name: string): BfdState | undefined {
     return this.#peers.get(name)?.live?.session.state
   }
 
   /**
-   * Asks the speaker for an answer (a poll, RFC 5880 §6.5), and returns whether it has answered the question before.
-   * Its regular packets may have been delayed on their way. An answer shows that its program ran after the question.
+   * Sends a BFD Poll to the named speaker (RFC 5880 §6.5) and returns whether it answered the previous one. Periodic
+   * packets may have been delayed in transit, whereas a Final proves that the speaker's process ran after the Poll was
+   * sent.
    */
   poll(name: string): boolean {
     return this.#peers.get(name)?.live?.poll() ?? false
@@ -120,12 +140,15 @@ export class Watches {
     }
   }
 
-  /** Counted since the start. The counters stay available after `close`. */
+  /** Returns the fast path's packet counters since startup. They remain available after `close`. */
   counters(): BfdReflexCounters {
     return this.#options.reflex.counters()
   }
 
-  /** Ends all watches with AdminDown, so that no speaker takes us for dead, and closes the reflex. May be repeated. */
+  /**
+   * Ends all mesh sessions with AdminDown, so that no speaker declares this one dead, and closes the fast path.
+   * Idempotent.
+   */
   close(): void {
     if (this.#closed) return
     this.#closed = true
@@ -140,7 +163,7 @@ export class Watches {
     const taken = new Set([...this.#peers.values()].map((other) => other.live?.session.localId))
     const localId = newDiscriminator(random(), taken)
     const seal = sealOf(key, this.#options.start, start)
-    // The source port is not checked: address and seal are enough.
+    // The source port is not checked, because the address and the authentication tag are sufficient.
     const peer = { to: { address, port }, remotePort: null, discriminator: localId, minTtl: ANY_TTL, seal }
     try {
       const live = new LiveSession({ reflex, socket: this.#socket, peer, initial: initialSession(localId, timers) })
@@ -184,12 +207,12 @@ export class Watches {
 }
 
 /**
- * Derives the keys that authenticate the packets between two speakers. Each speaker publishes the random number of its
- * start in the metadata that the ring encrypts. So both can derive the same keys without a message, one for each
- * direction, and the keys are valid for these two processes only.
+ * Derives the keys that authenticate BFD packets between two speakers. Each speaker publishes its random instance ID in
+ * the encrypted memberlist metadata, so both derive the same keys without a handshake. There is one key per direction,
+ * valid only for these two processes.
  *
- * `ringKey` null: the ring has no key and sends everything in clear text. The seal then gives no protection against a
- * listener, but still distinguishes a process from the previous one.
+ * If `gossipKey` is null, memberlist traffic is unencrypted. The authentication tag then does not protect against an
+ * eavesdropper, but still distinguishes a process from its predecessor.
  */
 export function sealOf(ringKey: Uint8Array | null, own: string, other: string): BfdSeal {
   const keyOf = (from: string, to: string) =>

@@ -1,32 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The attributes that a session sends for a path (RFC 4271 §5.1), or why it sends none. */
+/**
+ * Builds the path attributes that a BGP session advertises for a route (RFC 4271 §5.1), or determines why the route is
+ * suppressed.
+ */
 import type { Ip } from '../lib/ip.ts'
 import type { AddressFamily, Attributes, Dialect, Segment } from './codec/message.ts'
 import { attributesFit } from './codec/update-encode.ts'
 import type { Path } from './route.ts'
 
-/** The properties of an established session that affect the routes that it sends. */
+/** Properties of an established BGP session that affect the routes it advertises. */
 export type Egress = Readonly<{
-  /** The AS number that the peer knows us by: localASN if it is set, else myASN. */
+  /** Local AS number as seen by the peer: the BGPPeer's localASN if set, otherwise myASN. */
   asn: number
-  /** Family of the TCP connection. */
+  /** Address family of the session's TCP connection. */
   transport: AddressFamily
   own: OwnAddresses
-  /** As negotiated; it also says whether the peer is in our AS (iBGP). */
+  /** Negotiated codec options. They also indicate whether the peer is in the local AS (iBGP). */
   dialect: Dialect
-  /** This node is about to leave: peers are asked to prefer other routes (RFC 8326). */
+  /** True while this node is being drained, so that peers should prefer other routes (graceful shutdown, RFC 8326). */
   draining: boolean
 }>
 
-/** The addresses that the peer can send traffic to; null: we have none of that family on this session. */
+/**
+ * Local addresses that a BGP session can advertise as next hops. A field is null if the session has no address of that
+ * family.
+ */
 export type OwnAddresses = Readonly<{
   ipv4: Ip | null
   ipv6: Ip | null
-  /** Null unless the peer is on our link (RFC 2545 §3). */
+  /** IPv6 link-local address, or null unless the peer is on the same link (RFC 2545 §3). */
   linkLocal: Ip | null
 }>
 
-/** What is sent for a path. Two paths have the same `key` exactly when the peer receives the same for both. */
+/**
+ * Path attributes and next hops as advertised to one peer. Two values have the same `key` exactly if the peer receives
+ * identical attributes for both.
+ */
 export type Outgoing = Readonly<{
   key: string
   family: AddressFamily
@@ -34,14 +43,20 @@ export type Outgoing = Readonly<{
   nextHops: readonly Ip[]
 }>
 
-/** Why a route is not sent: no session, family not negotiated, no own address, attributes too long for one message. */
+/**
+ * Reason why a route is not advertised to a BGP peer: no established session, family not negotiated, no local next hop
+ * address, or attributes too long for one UPDATE.
+ */
 export type HeldBack = 'notEstablished' | 'familyNotNegotiated' | 'noNextHop' | 'attributesTooLong'
 
-/** GRACEFUL_SHUTDOWN of RFC 8326 §5, 65535:0. */
+/** The well-known GRACEFUL_SHUTDOWN community, 65535:0 (RFC 8326 §5). */
 const GRACEFUL_SHUTDOWN = 0xffff_0000
-/** The value that routers assume, and other speakers send, if none is set. */
+/** Conventional LOCAL_PREF that routers assume, and other BGP speakers send, if none is configured. */
 const DEFAULT_LOCAL_PREF = 100
-/** What the session of `egress` sends for prefixes of `family` with this path, or why it sends nothing. */
+/**
+ * Returns the attributes and next hops that a BGP session advertises for prefixes of `family` with the given path, or
+ * the reason why they are suppressed.
+ */
 export function attributesFor(path: Path, family: AddressFamily, egress: Egress): Outgoing | HeldBack {
   if (!egress.dialect.families.has(family)) return 'familyNotNegotiated'
   const nextHops = nextHopsFor(family, egress)
@@ -50,7 +65,8 @@ export function attributesFor(path: Path, family: AddressFamily, egress: Egress)
     origin: 'igp',
     asPath: asPathFor(path, egress),
     ...(path.med === null ? {} : { med: path.med }),
-    ...(egress.dialect.internal ? { localPref: localPrefFor(path, egress) } : {}), // §5.1.5: never to external peers
+    // RFC 4271 §5.1.5: LOCAL_PREF is never sent to external peers.
+    ...(egress.dialect.internal ? { localPref: localPrefFor(path, egress) } : {}),
     ...communitiesFor(path, egress),
   }
   if (!attributesFit({ family, nextHops }, attributes, egress.dialect)) return 'attributesTooLong'
@@ -58,15 +74,16 @@ export function attributesFor(path: Path, family: AddressFamily, egress: Egress)
 }
 
 /**
- * §5.1.2: a route of our own has an empty path inside our AS, and only our AS number outside. With localASN the peer
- * sees that number only, and not our real one.
+ * Builds the AS_PATH of a locally originated route (RFC 4271 §5.1.2): empty for iBGP, and the local AS number plus any
+ * prepends for eBGP. With localASN the peer sees only that number and not myASN.
  */
 function asPathFor({ prepend }: Path, { asn, dialect }: Egress): readonly Segment[] {
   return dialect.internal ? [] : [{ type: 'sequence', asns: [asn, ...prepend] }]
 }
 
 function localPrefFor({ localPref }: Path, { draining }: Egress): number {
-  return draining ? 0 : (localPref ?? DEFAULT_LOCAL_PREF) // RFC 8326 §4: the lowest, for peers that ignore communities
+  // RFC 8326 §4: the lowest preference, for peers that ignore communities.
+  return draining ? 0 : (localPref ?? DEFAULT_LOCAL_PREF)
 }
 
 function communitiesFor(path: Path, { draining }: Egress): Pick<Attributes, 'communities' | 'largeCommunities'> {
@@ -80,8 +97,9 @@ function communitiesFor(path: Path, { draining }: Egress): Pick<Attributes, 'com
 }
 
 /**
- * Our own addresses of the family. IPv4 routes over an IPv6 session get an IPv6 next hop if the peer accepts one (RFC
- * 8950): the session shows that the peer reaches our IPv6 address, and nothing about our IPv4 address.
+ * Selects the local addresses to advertise as next hops for an address family. IPv4 routes on an IPv6 session get an
+ * IPv6 next hop if the peer accepts one (RFC 8950), because the session proves only that the peer can reach our IPv6
+ * address.
  */
 function nextHopsFor(family: AddressFamily, { own, transport, dialect }: Egress): readonly Ip[] {
   const overIpv6 = family === 'ipv4' && transport === 'ipv6' && dialect.extendedNextHop.has('ipv4')

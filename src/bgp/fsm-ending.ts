@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Ends sessions, and single connections of sessions that are being opened. */
+/**
+ * Implements teardown in the BGP state machine: closing a session, or one connection of a session that is still being
+ * opened.
+ */
 import { ERROR_CODES } from './codec/header.ts'
 import type { Notification } from './codec/message.ts'
 import { CEASE } from './codec/notification.ts'
@@ -32,22 +35,25 @@ import { ownFeatures } from './negotiate.ts'
 import { afterRefusal, mayConcernCapabilities, mostPauseMs } from './offer.ts'
 import { BFD_RETURN_MS, connectRetryMs, idleHoldMs, OPEN_HOLD_MS, TIMERS } from './timing.ts'
 
-/** The timers that stop with the connections; `stale` runs on. */
+/** Timers that stop when the connections close. The `stale` timer keeps running. */
 const OWN_TIMERS = TIMERS.filter((timer) => timer !== 'stale')
 
+/** Describes why and how a BGP session is closed. */
 export type Ending = Readonly<{
   why: string
-  /** The last message; null: none. */
+  /** NOTIFICATION to send before closing, or null to send none. */
   say: Notification | null
-  /** Data that waits to be sent is dropped. */
+  /** If true, unsent data is discarded. */
   abort?: boolean
-  /** The peer may be restarting: its routes stay in use for a while. */
+  /** If true, the peer may be restarting, so its routes are retained as stale for a while (RFC 4724). */
   keepsRoutes?: boolean
-  /** The session is not expected to come back. */
+  /** If true, the session is not expected to be re-established. */
   isFinal?: boolean
 }>
 
-/** Ends all connections and puts the session in Idle. The pause there grows with each failure in a row. */
+/**
+ * Closes all connections and moves the BGP session to Idle. The idle hold time backs off with each consecutive failure.
+ */
 export function fall(session: Session, ending: Ending): Step {
   const wasUp = session.state === 'Established'
   const attempts = wasUp ? 0 : session.attempts + 1
@@ -57,7 +63,7 @@ export function fall(session: Session, ending: Ending): Step {
   return [{ ...ended, attempts, flaps }, [...actions, arm('idleHold', pauseMs)]]
 }
 
-/** Ends the session until it is started again. */
+/** Closes the BGP session and keeps it in Idle until it is started again. */
 export function onStop(session: Session, reason: StopReason): Step {
   const say = session.call === null ? null : ceaseFor(session, reason)
   const why = reason.text === '' ? STOPPED[reason.kind] : `${STOPPED[reason.kind]}: ${reason.text}`
@@ -73,9 +79,9 @@ const STOPPED: Readonly<Record<StopReason['kind'], string>> = {
 }
 
 /**
- * Handles a path that BFD has lost (RFC 9384). Without a connection nothing ends. During a restart of the peer (RFC
- * 5882 §4.3), BFD may be silent because of the restart, which then goes on. The restart is given up if BFD runs
- * independently of BGP, or if it was Up again since.
+ * Handles a BFD down event by closing the BGP session, if it has a connection (RFC 9384). During a graceful restart of
+ * the peer, the restart itself may have taken BFD down, so the restart continues (RFC 5882 §4.3). It is aborted if BFD
+ * is control plane independent or has been Up again since the restart began.
  */
 export function onPeerDown(
   session: Session,
@@ -88,7 +94,10 @@ export function onPeerDown(
   return [lost, [disarm('stale'), ...actions]]
 }
 
-/** This node has lost the address of the connection. The next dial takes the address that the node has then. */
+/**
+ * Closes the BGP session because this node lost the connection's local address. The next connection attempt uses
+ * whichever address the node has by then.
+ */
 export function onAddressLost(session: Session, address: string): Step {
   return fall(session, { why: `this node no longer has the address ${address}`, say: ceaseByAddress(session) })
 }
@@ -98,15 +107,19 @@ function lose(session: Session, why: string): Step {
 }
 
 /**
- * RFC 5882 §4.3.2: silence of BFD does not break off a restart. Once BGP is Established again, BFD gets some more time
- * to come back. A session that came up without BFD goes on without it, as always.
+ * Handles BFD going down during the peer's graceful restart, which must not abort the restart (RFC 5882 §4.3.2). Once
+ * BGP is Established again, BFD gets a grace period to recover. A session that came up without BFD continues without
+ * it, as usual.
  */
 function onSilence(session: Session, why: string): Step {
   if (session.state !== 'Established' || session.bfd !== 'unheard') return [session, []]
   return [{ ...session, bfd: { silent: why } }, [arm('stale', BFD_RETURN_MS)]]
 }
 
-/** The peer has sent all its routes again, or the time for that is over. If BFD is still silent, the session ends. */
+/**
+ * Ends the peer's graceful restart after its End-of-RIB or when the stale timer expires. Closes the session if BFD is
+ * still down.
+ */
 export function restartOver(session: Session): Step {
   const over: Session = { ...session, stale: [], bfd: 'unheard' }
   return typeof session.bfd === 'object' ? lose(over, session.bfd.silent) : [over, []]
@@ -128,29 +141,35 @@ function end(session: Session, { why, say, abort = false, keepsRoutes = false, i
     ...(wasUp ? [{ type: 'down', why } as const] : isFinal ? [] : [{ type: 'failed', why } as const]),
   ]
   const none = { call: null, negotiated: null, rival: null, dialling: null } as const
-  // BFD has reported nothing about the next restart yet.
+  // Reset the BFD state, because BFD has reported nothing about the next restart yet.
   const bfd = wasUp ? 'unheard' : session.bfd
   return [{ ...session, ...none, state: 'Idle', stale, bfd }, actions]
 }
 
-/** RFC 4724 §4.2. */
+/**
+ * Returns the address families for which the peer supports graceful restart, whose routes become stale (RFC 4724 §4.2).
+ */
 function staleFamilies({ negotiated }: Session): Session['stale'] {
   const restart = negotiated?.peerRestart
   return restart && restart.restartSeconds > 0 ? restart.families.map(({ family }) => family) : []
 }
 
-/** The connection has ended without a NOTIFICATION. */
+/** Handles a BGP connection that closed without a NOTIFICATION. */
 export function onClosed(session: Session, id: number, why: string): Step {
   const { call, rival, state } = session
   if (id === rival?.id) return [{ ...session, rival: null }, [disarm('rivalHold')]]
   if (id !== call?.id) return [session, []]
-  // Of two connections the peer closes one, whatever it thinks of our OPEN (§6.8).
+  // Record an OPEN rejection only if there is no collision. In a collision the peer closes one connection regardless of
+  // our OPEN (RFC 4271 §6.8).
   if (state === 'OpenSent' && rival === null) return leaderLost(refused(session, null), why)
   if (state !== 'Established') return leaderLost(session, why)
   return rival === null ? fall(session, { why, say: null, keepsRoutes: true }) : replaced(session, rival, why)
 }
 
-/** RFC 4724 §4.2: the peer has restarted and connected again. Nothing is sent on the old connection. */
+/**
+ * Replaces the established connection with a new one from a peer that has restarted (RFC 4724 §4.2). Nothing is sent on
+ * the old connection.
+ */
 export function replaced(session: Session, by: Call, why: string): Step {
   const [fallen, actions] = fall({ ...session, rival: null }, { why, say: null, keepsRoutes: true })
   const next: Session = { ...fallen, state: 'OpenSent', call: by }
@@ -158,8 +177,9 @@ export function replaced(session: Session, by: Call, why: string): Step {
 }
 
 /**
- * The leading connection has ended; another one may go on. `isElsewhere`: the peer has a session with another program on
- * this node, such as the speaker before us. That may end at any moment.
+ * Handles the loss of the primary BGP connection and continues with the colliding connection or pending dial, if any.
+ * `hasOtherSession` means that the peer has a session with another process on this node, such as the previous speaker,
+ * which may end at any moment.
  */
 export function leaderLost(session: Session, why: string, isElsewhere = false): Step {
   const { call, rival, state } = session
@@ -170,13 +190,13 @@ export function leaderLost(session: Session, why: string, isElsewhere = false): 
     return [{ ...bare, state: 'OpenSent', call: rival }, [...over, arm('hold', OPEN_HOLD_MS)]]
   }
   if (session.dialling !== null) return [{ ...bare, state: 'Connect' }, [...over, failed, armDial(session)]]
-  // §8.2.2, event 18: only OpenSent goes on without a pause in Idle.
+  // RFC 4271 §8.2.2, event 18: only OpenSent goes to Active without passing through Idle.
   if (state !== 'OpenSent' && !isElsewhere) return fall(session, { why, say: null })
   const [waiting, actions] = toActive({ ...bare, attempts: session.attempts + 1 })
   return [waiting, [...over, failed, ...actions]]
 }
 
-/** Waits for the next dial, or for the peer to dial. */
+/** Moves the BGP session to Active, where it waits for the connect retry timer or an inbound connection. */
 export function toActive(session: Session): Step {
   const { attempts, offer } = session
   const { passive, connectMs } = session.config
@@ -185,7 +205,7 @@ export function toActive(session: Session): Step {
   return [{ ...session, state: 'Active', dialling: null }, [arm('connectRetry', waitMs)]]
 }
 
-/** Ends the second connection, which is being opened; the first one goes on. */
+/** Closes the colliding connection, optionally after sending a NOTIFICATION. The primary connection is unaffected. */
 export function dropRival(session: Session, say: Notification | null): Step {
   const { rival } = session
   if (rival === null) return [session, []]
@@ -193,7 +213,7 @@ export function dropRival(session: Session, say: Notification | null): Step {
   return [{ ...session, rival: null }, [...word, close(rival.id), disarm('rivalHold')]]
 }
 
-/** §6.5: the peer was silent for too long. */
+/** Handles expiry of the BGP hold timer by closing the session with a NOTIFICATION (RFC 4271 §6.5). */
 export function onHoldExpired(session: Session): Step {
   const say = notification(HOLD_EXPIRED, 0)
   if (session.state === 'OpenSent') return fall(session, { why: `no OPEN within ${OPEN_HOLD_MS / 1000} s`, say })
@@ -203,13 +223,18 @@ export function onHoldExpired(session: Session): Step {
   return fall(session, { why, say, keepsRoutes: notificationRestart })
 }
 
-/** RFC 6608: the state does not allow this message. */
+/**
+ * Closes the BGP session with an FSM error because the received message is not allowed in the current state (RFC 6608).
+ */
 export function onUnexpected(session: Session, type: Parameters<typeof unexpected>[1]): Step {
   const why = `the peer sent ${MESSAGE_NAMES[type]} in state ${session.state}`
   return fall(session, { why, say: unexpected(session.state, type) })
 }
 
-/** §6.4: a NOTIFICATION on the leading connection. It is never answered with another one. */
+/**
+ * Handles a NOTIFICATION received on the primary connection. It is never answered with another NOTIFICATION (RFC 4271
+ * §6.4).
+ */
 export function onNotification(session: Session, message: Notification): Step {
   const { code, subcode } = message
   const isAboutAs = code === ERROR_CODES.open && subcode === OPEN_SUBCODES.peerAs
@@ -219,14 +244,18 @@ export function onNotification(session: Session, message: Notification): Step {
   const why = `the peer says: ${notificationWords(message)}${ours}`
   const isOpening = session.state !== 'Established'
   if (isOpening && code === CEASE.code && subcode === CEASE.collision) return leaderLost(session, why, true)
-  // The peer waits in Idle. If both sides waited there in turn and rejected each other, they would never connect.
+  // The peer is in Idle, so skip Idle here. If both sides alternated in Idle and rejected each other, they would never
+  // connect.
   if (session.state === 'OpenSent' && code === CEASE.code && subcode === CEASE.rejected) return leaderLost(session, why)
   if (isOpening && mayConcernCapabilities(message)) return fall(refused(session, message), { why, say: null })
   const keepsRoutes = session.negotiated?.notificationRestart === true && !isHardReset(message)
   return fall(session, { why, say: null, keepsRoutes })
 }
 
-/** Notes that the peer has refused our OPEN with this answer, or without any. */
+/**
+ * Updates the capability fallback after the peer rejected our OPEN with `response`, or closed the connection if that is
+ * null.
+ */
 function refused(session: Session, answer: Notification | null): Session {
   const { config, offer, attempts, nowMs } = session
   const attempt = { ours: ownFeatures(config), answer, attempts: attempts + 1, nowMs }

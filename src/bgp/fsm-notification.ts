@@ -1,16 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The NOTIFICATIONs of the state machine: their codes, and which one to send. */
+/** Builds the NOTIFICATION messages that the BGP state machine sends. */
 import { MESSAGE_TYPES } from './codec/header.ts'
 import type { Message, Notification } from './codec/message.ts'
 import { CEASE, LONGEST_TEXT_BYTES } from './codec/notification.ts'
 import { writeText } from './codec/text.ts'
 import { notification, type Session, type State, type StopReason } from './fsm-state.ts'
 
-/** RFC 4271 §4.5. */
+/** NOTIFICATION error code for Hold Timer Expired (RFC 4271 §4.5). */
 export const HOLD_EXPIRED = 4
 const FSM_ERROR = 5
 
-/** RFC 6608 §3: the subcode names the state. No messages arrive in states before OpenSent. */
+/**
+ * FSM Error subcode for an unexpected message in each state (RFC 6608 §3). No messages arrive in states before
+ * OpenSent.
+ */
 const UNEXPECTED_IN: Readonly<Record<State, number>> = {
   Idle: 0,
   Connect: 0,
@@ -27,17 +30,23 @@ export const MESSAGE_NAMES: Readonly<Record<Message['type'], string>> = {
   routeRefresh: 'ROUTE-REFRESH',
 }
 
-/** RFC 6608: the data is the type of the message. */
+/**
+ * Builds the FSM Error NOTIFICATION for a message that is unexpected in `state`. Its data is the message type (RFC
+ * 6608).
+ */
 export function unexpected(state: State, type: Message['type']): Notification {
   return notification(FSM_ERROR, UNEXPECTED_IN[state], Uint8Array.of(MESSAGE_TYPES[type]))
 }
 
-/** The NOTIFICATION to a peer whose session we end; null: none. */
+/**
+ * Builds the Cease NOTIFICATION for a BGP session that is stopped locally. Returns null for a graceful restart, where
+ * none is sent.
+ */
 export function ceaseFor(session: Session, { kind, text }: StopReason): Notification | null {
   switch (kind) {
     case 'handover':
       return null
-    case 'reconfigured': // the session comes back soon, so the peer may keep our routes
+    case 'reconfigured': // The session returns soon, so the peer may keep our routes.
       return notification(CEASE.code, CEASE.otherChange)
     case 'removed':
       return lasting(session, CEASE.deconfigured)
@@ -46,17 +55,26 @@ export function ceaseFor(session: Session, { kind, text }: StopReason): Notifica
   }
 }
 
-/** RFC 9384, inside a Hard Reset if the peer supports that: a broken path must not stay in use. */
+/**
+ * Builds the Cease/BFD Down NOTIFICATION (RFC 9384). It is wrapped in a Hard Reset if the peer supports that, because a
+ * failed path must not stay in use.
+ */
 export function ceaseByBfd(session: Session): Notification {
   return lasting(session, CEASE.bfdDown)
 }
 
-/** The same for an address that this node has lost: the routes with that next hop must not stay in use. */
+/**
+ * Builds the Cease NOTIFICATION for a lost local address. It is wrapped in a Hard Reset if the peer supports that,
+ * because routes with that next hop must not stay in use.
+ */
 export function ceaseByAddress(session: Session): Notification {
   return lasting(session, CEASE.otherChange)
 }
 
-/** RFC 8538 §3.1: a Hard Reset tells the peer not to keep our routes. */
+/**
+ * Builds a Cease NOTIFICATION after which the peer must not retain our routes. Wraps it in a Hard Reset if the
+ * established session negotiated the N bit (RFC 8538 §3.1).
+ */
 function lasting({ negotiated, state }: Session, subcode: number, text = ''): Notification {
   if (state !== 'Established' || negotiated?.notificationRestart !== true) {
     return { ...notification(CEASE.code, subcode), reason: text }
@@ -65,7 +83,7 @@ function lasting({ negotiated, state }: Session, subcode: number, text = ''): No
   return notification(CEASE.code, CEASE.hardReset, Uint8Array.of(CEASE.code, subcode, ...inner))
 }
 
-/** Whether the NOTIFICATION is a Hard Reset (RFC 8538), after which the peer keeps no routes. */
+/** Returns whether a NOTIFICATION is a Hard Reset (RFC 8538), after which no routes are retained. */
 export function isHardReset({ code, subcode }: Notification): boolean {
   return code === CEASE.code && subcode === CEASE.hardReset
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Connections from their start until both sides have accepted the OPENs (RFC 4271 §6.2, §6.8). */
+/**
+ * Implements connection setup in the BGP state machine, from the TCP handshake until both OPENs are accepted, including
+ * collision detection (RFC 4271 §6.2, §6.8).
+ */
 import { ERROR_CODES } from './codec/header.ts'
 import type { Message, Notification, Open } from './codec/message.ts'
 import { CEASE } from './codec/notification.ts'
@@ -23,9 +26,9 @@ import { OPEN_HOLD_MS, SETTLED_MS, STALE_ROUTES_MS, sendHoldMs } from './timing.
 
 const KEEPALIVE: Message = { type: 'keepalive' }
 
-/** Our dial has reached the peer. */
+/** Handles a successful outbound TCP connection to the BGP peer. */
 export function onConnected(session: Session, id: number): Step {
-  // This dial was given up.
+  // This connection attempt was abandoned earlier.
   if (session.dialling !== id) return [session, [close(id)]]
   const next: Session = { ...session, dialling: null }
   if (session.rival !== null) return [next, [close(id)]]
@@ -33,30 +36,31 @@ export function onConnected(session: Session, id: number): Step {
   return session.state === 'Connect' ? opened(next, call, [disarm('connectRetry')]) : rivalOpened(next, call, [])
 }
 
-/** Our dial has not reached the peer. */
+/** Handles a failed outbound TCP connection attempt to the BGP peer. */
 export function onConnectFailed(session: Session, id: number, why: string): Step {
   if (session.dialling !== id) return [session, []]
-  // The peer's own connection goes on.
+  // The inbound connection from the peer continues.
   if (session.state !== 'Connect') return [{ ...session, dialling: null }, []]
   const [waiting, actions] = toActive({ ...session, dialling: null, attempts: session.attempts + 1 })
   return [waiting, [{ type: 'failed', why }, ...actions]]
 }
 
-/** The peer has dialled us. */
+/** Handles an inbound TCP connection from the BGP peer by adopting or rejecting it. */
 export function onAccepted(session: Session): Step {
   const { state, rival, nextId } = session
-  if (state === 'Idle') return [session, [refuse(CEASE.rejected)]] // §8.2.2: refuses all connections
+  if (state === 'Idle') return [session, [refuse(CEASE.rejected)]] // RFC 4271 §8.2.2: Idle refuses all connections.
   if (rival !== null) return [session, [refuse(CEASE.collision)]]
   const call: Call = { id: nextId, by: 'peer' }
   const next: Session = { ...session, nextId: nextId + 1 }
   const adopt: Action = { type: 'adopt', id: nextId }
-  // A dial under way goes on: if we gave it up here, the peer might give up its own at the same time.
+  // A pending outbound attempt continues. If it were abandoned here, the peer might abandon its connection at the same
+  // time.
   if (session.call === null) return opened(next, call, [adopt, disarm('connectRetry')])
-  // §6.8: the collision is resolved when the peer's OPEN arrives.
+  // RFC 4271 §6.8: the collision is resolved when the peer's OPEN arrives.
   return rivalOpened(next, call, [adopt])
 }
 
-/** Sends our OPEN on the first connection. */
+/** Sends our OPEN on the primary connection and enters OpenSent. */
 function opened(before: Session, call: Call, actions: readonly Action[]): Step {
   const session = { ...before, offer: offerAt(before.offer, before.nowMs) }
   return [{ ...session, state: 'OpenSent', call }, [...actions, sendOpen(session, call), arm('hold', OPEN_HOLD_MS)]]
@@ -70,7 +74,7 @@ function refuse(subcode: number): Action {
   return { type: 'refuse', message: notification(CEASE.code, subcode) }
 }
 
-/** A message on the leading connection, before Established. */
+/** Handles a BGP message received on the primary connection before the session is Established. */
 export function onOpeningMessage(session: Session, call: Call, message: Message): Step {
   if (message.type === 'notification') return onNotification(session, message)
   if (session.state === 'OpenSent' && message.type === 'open') return onOpen(session, call, message)
@@ -97,8 +101,9 @@ function onOpen(session: Session, call: Call, open: Open): Step {
 }
 
 /**
- * A peer whose own OPEN has a capability did not refuse us because of it. If the session would lack that capability, the
- * attempt ends before it becomes a session, and the next OPEN offers more. Null: the attempt goes on.
+ * Aborts the attempt if the session would lack a capability that our OPEN omitted but the peer's OPEN contains. That
+ * capability cannot have caused the earlier rejection, so the next OPEN includes it. Returns null if the attempt can
+ * continue.
  */
 function offerAgain(session: Session, negotiated: Negotiated): Step | null {
   const { config } = session
@@ -112,7 +117,7 @@ function offerAgain(session: Session, negotiated: Negotiated): Step | null {
 
 function confirm(session: Session, call: Call, negotiated: Negotiated): Step {
   const { holdMs, keepaliveMs } = negotiated
-  // §4.2 has no hold timer with hold time 0, but a KEEPALIVE is still expected here.
+  // RFC 4271 §4.2 runs no hold timer with hold time 0, but the confirming KEEPALIVE still needs a timeout.
   const timers =
     holdMs === 0
       ? [disarm('keepalive'), arm('hold', OPEN_HOLD_MS)]
@@ -120,7 +125,9 @@ function confirm(session: Session, call: Call, negotiated: Negotiated): Step {
   return [{ ...session, state: 'OpenConfirm', call, negotiated }, [send(call, KEEPALIVE), ...timers]]
 }
 
-/** A message on the second of two connections. An error there does not affect the first one. */
+/**
+ * Handles a BGP message received on the colliding connection. An error there does not affect the primary connection.
+ */
 export function onRivalMessage(session: Session, rival: Call, message: Message): Step {
   if (message.type === 'notification') return dropRival(session, null)
   if (message.type !== 'open') return dropRival(session, unexpected('OpenSent', message.type))
@@ -139,7 +146,10 @@ export function onRivalMessage(session: Session, rival: Call, message: Message):
   return [confirmed, [send(call, collision()), ...actions, ...more]]
 }
 
-/** §6.8: an Established session stays, unless the peer says that it has restarted (RFC 4724 §4.2). */
+/**
+ * Handles an OPEN on a second connection while Established. The existing session is kept (RFC 4271 §6.8) unless the
+ * OPEN signals a restart (RFC 4724 §4.2).
+ */
 function onSecondSession(session: Session, rival: Call, negotiated: Negotiated): Step {
   if (negotiated.peerRestart?.restarting !== true) return dropRival(session, collision())
   const [next, actions] = replaced(session, rival, 'the peer has restarted')
@@ -148,16 +158,17 @@ function onSecondSession(session: Session, rival: Call, negotiated: Negotiated):
 }
 
 /**
- * §6.8: of two connections, the one that the speaker with the higher router ID has opened stays. RFC 6286 §2.3: if both
- * IDs are equal, the higher AS number decides. The first OPEN settles it, as it has the peer's router ID: if we waited
- * until a connection is confirmed, it might become Established while the peer chooses the other one.
+ * Returns whether `connection` wins a BGP connection collision. The connection initiated by the speaker with the higher
+ * router ID wins (RFC 4271 §6.8), with the higher AS number as the tiebreaker (RFC 6286 §2.3). The first OPEN decides,
+ * because it carries the peer's router ID. Waiting for confirmation could let one connection become Established while
+ * the peer chooses the other.
  */
 function isWinner(
   { config }: Session,
   { call, other }: Readonly<{ call: Call; other: Call }>,
   { peerRouterId, peerAsn }: Negotiated,
 ): boolean {
-  // A speaker that opens a second connection has forgotten the first.
+  // A speaker that opens a second connection has abandoned its first.
   if (call.by === other.by) return call.id > other.id
   const isHigher = config.routerId === peerRouterId ? config.localAsn > peerAsn : config.routerId > peerRouterId
   return call.by === (isHigher ? 'us' : 'peer')
@@ -189,7 +200,10 @@ function establish(session: Session, call: Call): Step {
   ]
 }
 
-/** RFC 4724 §4.2: routes stay in use only for families whose forwarding state the peer has preserved. */
+/**
+ * Returns the stale families for which the peer preserved forwarding state. Only their routes stay in use (RFC 4724
+ * §4.2).
+ */
 function stillStale({ stale }: Session, { peerRestart }: Negotiated): Session['stale'] {
   const preserved = peerRestart?.families.filter((one) => one.preserved).map(({ family }) => family) ?? []
   return stale.filter((family) => preserved.includes(family))

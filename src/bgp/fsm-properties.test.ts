@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Invariants that hold for random events in any order. The same seed gives the same events. */
+/**
+ * Property tests for the BGP state machine: invariants that must hold for any sequence of events. Sequences are
+ * reproducible from their seed.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { randomOf } from '../../test/fuzz/mutations.ts'
@@ -33,7 +36,7 @@ const notified = (code: number, subcode: number): Message => ({
   data: NOTHING,
   reason: '',
 })
-/** Mostly messages that lead to a next state, so that all states are reached. */
+/** Messages to pick from, weighted towards those that advance the state so that every state is reached. */
 const MESSAGES: readonly Message[] = [
   ...Array.from({ length: 6 }, (_, at) => open({ routerId: 1 + (at % 3) }, at > 3)),
   open({ holdMs: 0 }, false),
@@ -46,7 +49,7 @@ const MESSAGES: readonly Message[] = [
   notified(2, 4),
 ]
 
-/** The environment of a session: its open connections and running timers. */
+/** Model of a session's environment: its open connections, pending dials and running timers. */
 class Around {
   readonly open = new Set<number>()
   readonly dials = new Set<number>()
@@ -56,14 +59,17 @@ class Around {
   carryOut(action: Action): void {
     switch (action.type) {
       case 'connect':
-        assert.equal(this.dials.size, 0, 'one dial at a time')
+        assert.equal(this.dials.size, 0, 'at most one dial may be pending')
         this.dials.add(action.id)
         break
       case 'adopt':
         this.open.add(action.id)
         break
       case 'send':
-        assert.ok(this.open.has(action.id), `${action.message.type} goes out on #${action.id}, which is not open`)
+        assert.ok(
+          this.open.has(action.id),
+          `${action.message.type} was sent on connection #${action.id}, which is not open`,
+        )
         break
       case 'close':
         this.open.delete(action.id)
@@ -84,12 +90,12 @@ class Around {
       case 'deliver':
         assert.ok(this.isUp)
         break
-      default: // words
+      default: // The remaining actions do not change the environment.
     }
   }
 }
 
-/** A random event that is possible now. */
+/** Generates a random event that is possible in the current environment. */
 function anything(around: Around, random: () => number): Event {
   const { open: ids, dials, armed } = around
   const one = <Item>(items: readonly Item[]): Item => {
@@ -124,7 +130,7 @@ function anything(around: Around, random: () => number): Event {
   return one(events)() ?? anything(around, random)
 }
 
-/** Changes the environment before the session gets the event. */
+/** Updates the environment for an event before the state machine receives it. */
 function happen(around: Around, event: Event): void {
   if (event.type === 'connected' || event.type === 'connectFailed') around.dials.delete(event.id)
   if (event.type === 'connected') around.open.add(event.id)
@@ -135,7 +141,7 @@ function happen(around: Around, event: Event): void {
 function check(session: Session, around: Around): void {
   const { state, call, rival, dialling, negotiated, enabled } = session
   const known = [call, rival].flatMap((one) => (one === null ? [] : [one.id]))
-  assert.deepEqual(around.open, new Set(known), 'what is open is known, and what is known is open')
+  assert.deepEqual(around.open, new Set(known), 'the state machine must track exactly the open connections')
   assert.deepEqual([...around.dials], dialling === null ? [] : [dialling])
   assert.equal(around.isUp, state === 'Established')
   assert.equal(call !== null, ['OpenSent', 'OpenConfirm', 'Established'].includes(state))
@@ -152,7 +158,7 @@ function check(session: Session, around: Around): void {
   )
 }
 
-/** The timers that have to run, and no others: each state has one that ends it. */
+/** Returns exactly the timers that must be running in the session's state. Every state needs a timer that ends it. */
 function expectedTimers({ state, enabled, config: { passive }, rival, negotiated }: Session): TimerName[] {
   const live: TimerName[] = negotiated === null || negotiated.holdMs === 0 ? [] : ['hold', 'keepalive']
   const other: TimerName[] = rival === null ? [] : ['rivalHold']
@@ -173,7 +179,7 @@ function expectedTimers({ state, enabled, config: { passive }, rival, negotiated
 }
 
 for (const passive of [false, true]) {
-  test(`${passive ? 'passive' : 'active'}: every connection has an owner, every state has an end`, () => {
+  test(`BGP FSM (${passive ? 'passive' : 'active'}) never leaks a connection and runs the right timers under random events`, () => {
     const reached = new Set<string>()
     for (let seed = 1; seed <= 300; seed++) {
       const random = randomOf(seed)
@@ -187,7 +193,7 @@ for (const passive of [false, true]) {
         const answers = actions.filter(({ type }) => type === 'adopt' || type === 'refuse')
         assert.equal(answers.length, event.type === 'accepted' ? 1 : 0)
         session = next
-        // `settled` expires once in a session, and does not matter afterwards.
+        // The `settled` timer expires once per session and is irrelevant afterwards.
         if (session.state === 'Established' && event.type === 'expired' && event.timer === 'settled')
           around.armed.add('settled')
         check(session, around)

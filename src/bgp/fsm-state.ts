@@ -1,111 +1,119 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The state of a session, its events and its actions. */
+/** Defines the state, events and actions of the BGP state machine, and constructors for the actions. */
 import type { AddressFamily, Malformed, Message, Notification, RouteRefresh, Update } from './codec/message.ts'
 import { type Config, type Negotiated, ownOpen } from './negotiate.ts'
 import { FULL_OFFER, type OpenOffer } from './offer.ts'
 import { DIAL_MS, type TimerName } from './timing.ts'
 
-/** RFC 4271 §8.2.2. */
+/** State of a BGP session (RFC 4271 §8.2.2). */
 export type State = 'Idle' | 'Connect' | 'Active' | 'OpenSent' | 'OpenConfirm' | 'Established'
 
-/** A TCP connection with the peer, and the side that opened it. A session never uses a number twice. */
+/** Identifies a TCP connection with the BGP peer and the side that initiated it. A session never reuses an ID. */
 export type Call = Readonly<{ id: number; by: 'us' | 'peer' }>
 
+/** Complete state of the BGP state machine for one peer. */
 export type Session = Readonly<{
   config: Config
   state: State
-  /** False: the session stays in Idle until it is started. */
+  /** If false, the session stays in Idle until it is started. */
   enabled: boolean
-  /** The leading connection, which `state` describes; null before OpenSent. */
+  /** Primary connection, which `state` describes. Null before OpenSent. */
   call: Call | null
-  /** From OpenConfirm on. */
+  /** Negotiated session parameters. Null before OpenConfirm. */
   negotiated: Negotiated | null
-  /** A second connection, on which the peer has not answered our OPEN yet (§6.8). */
+  /** Colliding connection on which the peer has not answered our OPEN yet (RFC 4271 §6.8), or null. */
   rival: Call | null
-  /** The number of a dial under way: in Connect, and while the peer's own connection is being opened. */
+  /**
+   * ID of the pending outbound connection attempt, or null. Set in Connect, and while an inbound connection is being
+   * opened.
+   */
   dialling: number | null
-  /** The number of the next connection. */
+  /** ID to assign to the next connection. */
   nextId: number
-  /** This program has restarted, and the session has not been Established since (RFC 4724). */
+  /** True if this speaker has restarted and the session has not been Established since (RFC 4724). */
   restarting: boolean
-  /** What our OPEN leaves out. It does not change while a connection waits for the peer's OPEN. */
+  /** Determines which capabilities our OPEN omits. It does not change while a connection waits for the peer's OPEN. */
   offer: OpenOffer
-  /** The time of the event at hand, by the monotonic clock. Whoever calls `step` sets it. */
+  /** Monotonic time of the current event in milliseconds. The caller of `stepBgpSession` sets it. */
   nowMs: number
-  /** Failed attempts in a row. */
+  /** Number of consecutive failed connection attempts. */
   attempts: number
-  /** How often the session was Established and ended before it had settled. */
+  /** Number of times the session was Established and went down before it was considered stable. */
   flaps: number
-  /** Families whose routes a restarting peer has not confirmed yet. */
+  /** Address families whose routes a restarting peer has not re-advertised yet. */
   stale: readonly AddressFamily[]
   /**
-   * What BFD has reported since the peer's restart began. `back`: it is Up again, so that a later loss concerns the
-   * path. `silent`: it was lost on the session that came back, possibly because of the restart.
+   * BFD status since the peer's graceful restart began. `noReport`: BFD has reported nothing. `back`: BFD is Up again,
+   * so a later loss indicates a path failure. `silent`: BFD went down on the re-established session, possibly because
+   * of the restart.
    */
   bfd: 'unheard' | 'back' | Readonly<{ silent: string }>
 }>
 
 /**
- * Why a session is ended on purpose. `handover`: this program restarts and the peer keeps our routes, so nothing is
- * sent (RFC 4724 §4).
+ * Reason for deliberately stopping a BGP session. With `handover` this speaker is restarting and the peer should keep
+ * its routes, so no NOTIFICATION is sent (RFC 4724 §4).
  */
 export type StopReason = Readonly<{
   kind: 'drain' | 'removed' | 'reconfigured' | 'handover'
-  /** For the peer's operators (RFC 9003), if the kind can carry a text. */
+  /** Shutdown communication for the peer's operators (RFC 9003). Sent only if the kind of stop can carry one. */
   text: string
 }>
 
-/** Settings that can change without a new session. */
+/** BGP session settings that can change without resetting the session. */
 export type Intervals = Pick<Config, 'keepaliveMs' | 'connectMs'> & Partial<Pick<Config, 'passive'>>
 
+/** Input to the BGP state machine. */
 export type Event =
   | Readonly<{ type: 'start' }>
   | Readonly<{ type: 'stop'; reason: StopReason }>
   /**
-   * BFD reports that forwarding to the peer is broken. `independent` (C bit, RFC 5882 §4.3): a restart of the peer's
-   * BGP speaker cannot be the cause.
+   * BFD reports that forwarding to the peer has failed. If `independent` is true (C bit, RFC 5882 §4.3), a restart of
+   * the peer's BGP speaker cannot be the cause.
    */
   | Readonly<{ type: 'peerDown'; why: string; independent: boolean }>
-  /** BFD reports that forwarding to the peer works again: a waiting session stops waiting. */
+  /** BFD reports that forwarding to the peer works again. A session in backoff retries immediately. */
   | Readonly<{ type: 'peerUp' }>
-  /** This node no longer has the address of the leading connection. */
+  /** This node has lost the local address of the primary connection. */
   | Readonly<{ type: 'addressLost'; address: string }>
-  /** This node may have an address again: a waiting session stops waiting. */
+  /** This node may have regained an address. A session in backoff retries immediately. */
   | Readonly<{ type: 'retry' }>
-  /** The peer has taken only an OPEN without capabilities from another speaker. */
+  /** Another speaker has confirmed that the peer accepts only an OPEN without capabilities. */
   | Readonly<{ type: 'vouched' }>
-  /** Other intervals. All other settings are in the OPEN and need a new session. */
+  /** The runtime settings have changed. All other settings affect the OPEN and require a new session. */
   | Readonly<{ type: 'configure'; intervals: Intervals }>
   | Readonly<{ type: 'connected'; id: number }>
   | Readonly<{ type: 'connectFailed'; id: number; why: string }>
-  /** The peer has dialled us; the answer is `adopt` or `refuse`. */
+  /** The peer has opened an inbound connection. The state machine responds with `adopt` or `refuse`. */
   | Readonly<{ type: 'accepted' }>
   | Readonly<{ type: 'closed'; id: number; why: string }>
   | Readonly<{ type: 'message'; id: number; message: Message }>
   | Readonly<{ type: 'malformed'; id: number; malformed: Malformed['malformed'] }>
   | Readonly<{ type: 'expired'; timer: TimerName }>
-  /** The peer's kernel has taken data since the last time, or none waits. */
+  /** The peer's TCP stack has accepted data since the last check, or no data is queued. */
   | Readonly<{ type: 'sent' }>
 
+/** Side effect that the BGP state machine asks its runner to perform. */
 export type Action =
   | Readonly<{ type: 'connect'; id: number }>
   | Readonly<{ type: 'adopt'; id: number }>
   | Readonly<{ type: 'refuse'; message: Message }>
   | Readonly<{ type: 'send'; id: number; message: Message }>
-  /** Also ends a dial under way. `abort`: data that waits to be sent is dropped. */
+  /** Closes a connection or cancels a pending dial. With `abort`, unsent data is discarded. */
   | Readonly<{ type: 'close'; id: number; abort: boolean }>
   | Readonly<{ type: 'arm'; timer: TimerName; ms: number }>
   | Readonly<{ type: 'disarm'; timers: readonly TimerName[] }>
   | Readonly<{ type: 'established'; negotiated: Negotiated }>
-  /** The session was Established. */
+  /** An Established session has ended. */
   | Readonly<{ type: 'down'; why: string }>
-  /** The session was not Established. */
+  /** A connection attempt has failed before reaching Established. */
   | Readonly<{ type: 'failed'; why: string }>
   | Readonly<{ type: 'deliver'; message: Update | RouteRefresh }>
 
+/** Result of one BGP state transition: the next state and the actions to execute in order. */
 export type Step = [Session, Action[]]
 
-/** A session that has not been started. */
+/** Returns the state of a BGP session that has not been started yet. */
 export function initialSession(config: Config, restarting: boolean, offer = FULL_OFFER): Session {
   return {
     config,
@@ -126,50 +134,53 @@ export function initialSession(config: Config, restarting: boolean, offer = FULL
   }
 }
 
-/** Starts from Idle or Active: dials, or waits for the peer to dial. */
+/** Starts connection setup from Idle or Active: dials the peer, or waits in Active if the session is passive. */
 export function begin(session: Session): Step {
   if (session.config.passive) return [{ ...session, state: 'Active' }, []]
   return dial(session)
 }
 
-/** Dials the peer, as a new connection. */
+/** Starts a new outbound connection to the BGP peer and enters Connect. */
 export function dial(session: Session): Step {
   const { nextId } = session
   const next: Session = { ...session, state: 'Connect', dialling: nextId, nextId: nextId + 1 }
   return [next, [{ type: 'connect', id: nextId }, armDial(session)]]
 }
 
-/** Arms the timer for the next dial: the configured interval, but at least as long as one dial may take. */
+/**
+ * Returns the action that arms the connect retry timer with the configured interval, but at least the time that one
+ * dial may take.
+ */
 export function armDial({ config }: Session): Action {
   return arm('connectRetry', Math.max(config.connectMs ?? 0, DIAL_MS))
 }
 
-/** Starts a timer; a running one starts again. */
+/** Returns the action that starts a BGP session timer, or restarts it if it is running. */
 export function arm(timer: TimerName, ms: number): Action {
   return { type: 'arm', timer, ms }
 }
 
-/** Stops timers; those that do not run are ignored. */
+/** Returns the action that stops BGP session timers. Timers that are not running are ignored. */
 export function disarm(...timers: readonly TimerName[]): Action {
   return { type: 'disarm', timers }
 }
 
-/** Sends a message on a connection. */
+/** Returns the action that sends a BGP message on a connection. */
 export function send({ id }: Call, message: Message): Action {
   return { type: 'send', id, message }
 }
 
-/** Sends our OPEN for the session's current state. */
+/** Returns the action that sends the local OPEN for the session's current state. */
 export function sendOpen(session: Session, call: Call): Action {
   return send(call, ownOpen(session.config, session))
 }
 
-/** Ends a connection, or a dial under way. */
+/** Returns the action that closes a BGP connection or cancels a pending dial. */
 export function close(id: number, abort = false): Action {
   return { type: 'close', id, abort }
 }
 
-/** A NOTIFICATION without text (RFC 4271 §4.5). */
+/** Builds a NOTIFICATION message without a shutdown communication (RFC 4271 §4.5). */
 export function notification(code: number, subcode: number, data: Uint8Array = new Uint8Array(0)): Notification {
   return { type: 'notification', code, subcode, data, reason: '' }
 }

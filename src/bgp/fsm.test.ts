@@ -27,7 +27,7 @@ const config: Config = {
 const restartable: Config = { ...config, gracefulRestart: { restartSeconds: 120 } }
 const notFresh = { restarting: false, offer: FULL_OFFER }
 
-/** The OPEN of a peer with a configuration like ours. */
+/** Builds the OPEN of a peer whose configuration mirrors the local one. */
 const openOf = (fields: Partial<Config> = {}): Open =>
   ownOpen({ ...config, localAsn: 64_501, routerId: LOWER, ...fields }, notFresh)
 const agreed = (own: Config, open: Open) => {
@@ -36,7 +36,7 @@ const agreed = (own: Config, open: Open) => {
   return outcome.negotiated
 }
 
-/** The states of the matrix. */
+/** Sessions in each state of the transition matrix. */
 const base: Session = { ...initialSession(config, false), enabled: true, nextId: 3 }
 const call: Call = { id: 2, by: 'us' }
 const negotiated = agreed(config, openOf())
@@ -121,7 +121,7 @@ const EVENTS = {
 const words = (message: Message): string =>
   message.type === 'notification' ? `NOTIFICATION ${message.code}/${message.subcode}` : message.type.toUpperCase()
 
-/** One action as readable text. */
+/** Formats one action as text for comparison. */
 function show(action: Action): string {
   switch (action.type) {
     case 'refuse':
@@ -148,7 +148,10 @@ function show(action: Action): string {
 }
 const outcome = ([next, actions]: [Session, Action[]]): string => [next.state, ...actions.map(show)].join(', ')
 
-/** The whole matrix, event × state. Without an entry the session does not change, and there is no action. */
+/**
+ * The full transition matrix, by event and state. A missing entry means that the state is unchanged and there are no
+ * actions.
+ */
 const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<Named, string>>>> = {
   start: {
     stopped: 'Connect, connect #1, connectRetry 10 s',
@@ -319,7 +322,7 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<Named, string>
 for (const [name, event] of Object.entries(EVENTS)) {
   for (const state of STATES) {
     const expected = Object.entries(MATRIX).find(([of]) => of === name)?.[1]?.[state]
-    test(`${state}, ${name}: ${expected ?? 'nothing'}`, () => {
+    test(`BGP FSM in state ${state} on event ${name} produces: ${expected ?? 'nothing'}`, () => {
       const [next, actions] = step(S[state], event)
       if (expected !== undefined) assert.equal(outcome([next, actions]), expected)
       else assert.deepEqual([next.state, actions], [S[state].state, []])
@@ -336,23 +339,28 @@ const dials = (passive: boolean): Event => ({
   intervals: { keepaliveMs: null, connectMs: null, passive },
 })
 const forEver = agreed({ ...config, holdMs: 0 }, openOf())
-/** Unchanged intervals disturb no timer, and those that do not apply yet count later. */
+/** Unchanged intervals must not restart a timer, and intervals that do not apply yet take effect later. */
 const INTERVALS: readonly (readonly [name: string, session: Session, event: Event, expected: string])[] = [
-  ['the same ones, Established', S.established, intervals(null, null), 'Established'],
-  ['other dials, Established', S.established, intervals(null, 5000), 'Established'],
-  ['a third of the hold time in so many words', S.established, intervals(30_000, null), 'Established'],
-  ['more than a third', S.established, intervals(60_000, null), 'Established'],
-  ['less than a second', S.established, intervals(100, null), 'Established, keepalive 1 s'],
-  ['hold time 0', { ...S.established, negotiated: forEver }, intervals(5000, null), 'Established'],
-  ['other KEEPALIVEs, dialling', S.connect, intervals(5000, null), 'Connect'],
-  ['dials in shorter intervals than one takes', S.connect, intervals(null, 1000), 'Connect, connectRetry 10 s'],
-  ['no more dials, Established', S.established, dials(true), 'Established'],
-  ['no more dials, dialling', S.connect, dials(true), 'Active, close #1, disarm connectRetry'],
-  ['no more dials, waiting for the next one', S.active, dials(true), 'Active, disarm connectRetry'],
-  ['no more dials, with a connection', S.openSent, dials(true), 'OpenSent'],
-  ['no more dials, Idle', S.idle, dials(true), 'Idle'],
+  ['unchanged intervals in Established', S.established, intervals(null, null), 'Established'],
+  ['a new connect retry interval in Established', S.established, intervals(null, 5000), 'Established'],
+  ['a keepalive interval of exactly a third of the hold time', S.established, intervals(30_000, null), 'Established'],
+  ['a keepalive interval above a third of the hold time', S.established, intervals(60_000, null), 'Established'],
+  ['a keepalive interval below one second', S.established, intervals(100, null), 'Established, keepalive 1 s'],
   [
-    'dials where there were none',
+    'a keepalive interval with hold time 0',
+    { ...S.established, negotiated: forEver },
+    intervals(5000, null),
+    'Established',
+  ],
+  ['a new keepalive interval in Connect', S.connect, intervals(5000, null), 'Connect'],
+  ['a connect retry interval shorter than one dial', S.connect, intervals(null, 1000), 'Connect, connectRetry 10 s'],
+  ['passive mode in Established', S.established, dials(true), 'Established'],
+  ['passive mode in Connect', S.connect, dials(true), 'Active, close #1, disarm connectRetry'],
+  ['passive mode in Active', S.active, dials(true), 'Active, disarm connectRetry'],
+  ['passive mode in OpenSent', S.openSent, dials(true), 'OpenSent'],
+  ['passive mode in Idle', S.idle, dials(true), 'Idle'],
+  [
+    'passive mode turned off in Active',
     { ...S.active, config: { ...config, passive: true } },
     dials(false),
     'Connect, connect #3, connectRetry 10 s',
@@ -360,12 +368,12 @@ const INTERVALS: readonly (readonly [name: string, session: Session, event: Even
   ['passive', { ...S.active, config: { ...config, passive: true } }, intervals(null, 1000), 'Active'],
 ]
 for (const [name, session, event, expected] of INTERVALS) {
-  test(`other intervals: ${name}: ${expected}`, () => {
+  test(`BGP FSM reconfigured with ${name} produces: ${expected}`, () => {
     assert.equal(outcome(step(session, event)), expected)
   })
 }
 
-test('other intervals count for the next session as well', () => {
+test('BGP FSM applies intervals changed in Idle to the next session', () => {
   const { session } = run(S.idle, intervals(4000, 7000), expired('idleHold'))
   assert.deepEqual([session.config.keepaliveMs, session.config.connectMs], [4000, 7000])
   const { outcomes } = run(
@@ -379,13 +387,13 @@ test('other intervals count for the next session as well', () => {
   ])
 })
 
-test('the peer is up (BFD): a passive session lets itself be dialled', () => {
+test('BGP FSM in passive mode starts accepting connections when BFD comes up', () => {
   const passive = { ...config, passive: true }
   assert.equal(outcome(step({ ...S.idle, config: passive }, { type: 'peerUp' })), 'Active, disarm idleHold')
   assert.equal(outcome(step({ ...S.active, config: passive }, { type: 'peerUp' })), 'Active')
 })
 
-/** Applies events one after another. Returns their outcomes and the last session. */
+/** Applies events in sequence. Returns the formatted result of each step and the final session. */
 function run(from: Session, ...events: readonly Event[]): { session: Session; outcomes: string[] } {
   let session = from
   const outcomes = events.map((event) => {
@@ -408,17 +416,17 @@ const restarting = (families: readonly ('ipv4' | 'ipv6')[], fields: object = {})
 }
 const upWith = (own: Config, open: Open): Session => ({ ...S.established, config: own, negotiated: agreed(own, open) })
 
-// RFC 4271 §6.8. We have dialled #2 and the peer #3; both have our OPEN.
+// Connection collision (RFC 4271 §6.8): #2 is outbound, #3 is inbound, and our OPEN was sent on both.
 const both: Session = { ...S.openSent, rival: { id: 3, by: 'peer' }, nextId: 4 }
 const COLLISIONS: [string, Partial<Config>, Event[], string[]][] = [
   [
-    'ours stays where our router ID is higher; their OPEN came on ours first',
+    'outbound wins with the higher local router ID when the OPEN arrives on outbound first',
     {},
     [on(2, openOf())],
     ['OpenConfirm, #3: NOTIFICATION 6/7, close #3, disarm rivalHold, #2: KEEPALIVE, hold 90 s, keepalive 30 s'],
   ],
   [
-    'ours stays where our router ID is higher; their OPEN came on theirs first',
+    'outbound wins with the higher local router ID when the OPEN arrives on inbound first',
     {},
     [on(3, openOf()), on(2, openOf())],
     [
@@ -427,7 +435,7 @@ const COLLISIONS: [string, Partial<Config>, Event[], string[]][] = [
     ],
   ],
   [
-    'theirs stays where their router ID is higher; their OPEN came on ours first',
+    'inbound wins with the higher peer router ID when the OPEN arrives on outbound first',
     {},
     [on(2, openOf({ routerId: HIGHER })), on(3, openOf({ routerId: HIGHER }))],
     [
@@ -436,7 +444,7 @@ const COLLISIONS: [string, Partial<Config>, Event[], string[]][] = [
     ],
   ],
   [
-    'theirs stays where their router ID is higher; their OPEN came on theirs first',
+    'inbound wins with the higher peer router ID when the OPEN arrives on inbound first',
     {},
     [on(3, openOf({ routerId: HIGHER }))],
     [
@@ -445,25 +453,25 @@ const COLLISIONS: [string, Partial<Config>, Event[], string[]][] = [
     ],
   ],
   [
-    'router IDs are compared as numbers without sign',
+    'router IDs are compared as unsigned integers',
     { routerId: 0x7f_ff_ff_ff },
     [on(2, openOf({ routerId: 0xff_00_00_00 }))],
     ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s'],
   ],
   [
-    'RFC 6286: of equal router IDs the higher AS number decides, here theirs',
+    "with equal router IDs, the peer's higher AS number wins (RFC 6286)",
     {},
     [on(2, openOf({ routerId: OURS }))],
     ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s'],
   ],
   [
-    'RFC 6286: of equal router IDs the higher AS number decides, here ours',
+    'with equal router IDs, the higher local AS number wins (RFC 6286)',
     { localAsn: 64_502 },
     [on(3, openOf({ routerId: OURS }))],
     ['OpenSent, #3: NOTIFICATION 6/7, close #3, disarm rivalHold'],
   ],
   [
-    'the peer ends ours before it has said anything: theirs goes on',
+    'inbound continues if the peer ceases outbound before sending an OPEN',
     {},
     [on(2, notified(6, 7)), on(3, openOf())],
     [
@@ -472,30 +480,50 @@ const COLLISIONS: [string, Partial<Config>, Event[], string[]][] = [
     ],
   ],
   [
-    'ours is gone without a word: theirs goes on',
+    'inbound continues if outbound closes without a NOTIFICATION',
     {},
     [{ type: 'closed', id: 2, why: 'gone' }],
     ['OpenSent, close #2, disarm hold keepalive rivalHold, hold 60 s'],
   ],
-  ['theirs is gone', {}, [{ type: 'closed', id: 3, why: 'gone' }], ['OpenSent, disarm rivalHold']],
-  ['the peer ends theirs', {}, [on(3, notified(6, 7))], ['OpenSent, close #3, disarm rivalHold']],
   [
-    'theirs has another AS number: ours goes on',
+    'outbound continues if inbound closes',
+    {},
+    [{ type: 'closed', id: 3, why: 'gone' }],
+    ['OpenSent, disarm rivalHold'],
+  ],
+  [
+    'outbound continues if the peer ceases inbound',
+    {},
+    [on(3, notified(6, 7))],
+    ['OpenSent, close #3, disarm rivalHold'],
+  ],
+  [
+    'outbound continues if the OPEN on inbound has the wrong AS number',
     {},
     [on(3, openOf({ localAsn: 64_999 }))],
     ['OpenSent, #3: NOTIFICATION 2/2, close #3, disarm rivalHold'],
   ],
-  ['theirs says nothing', {}, [expired('rivalHold')], ['OpenSent, #3: NOTIFICATION 4/0, close #3, disarm rivalHold']],
-  ['theirs begins with an UPDATE', {}, [on(3, update)], ['OpenSent, #3: NOTIFICATION 5/1, close #3, disarm rivalHold']],
   [
-    'theirs cannot be read',
+    'inbound is closed if its hold timer expires',
+    {},
+    [expired('rivalHold')],
+    ['OpenSent, #3: NOTIFICATION 4/0, close #3, disarm rivalHold'],
+  ],
+  [
+    'inbound is closed if its first message is an UPDATE',
+    {},
+    [on(3, update)],
+    ['OpenSent, #3: NOTIFICATION 5/1, close #3, disarm rivalHold'],
+  ],
+  [
+    'inbound is closed on a malformed message',
     {},
     [{ ...malformed, id: 3 }],
     ['OpenSent, #3: NOTIFICATION 3/1, close #3, disarm rivalHold'],
   ],
-  ['a third one is refused', {}, [accepted], ['OpenSent, refuse NOTIFICATION 6/7']],
+  ['a third connection is rejected', {}, [accepted], ['OpenSent, refuse NOTIFICATION 6/7']],
   [
-    'ours has another AS number: both end',
+    'both connections close if the OPEN on outbound has the wrong AS number',
     {},
     [on(2, openOf({ localAsn: 64_999 }))],
     [
@@ -505,47 +533,47 @@ const COLLISIONS: [string, Partial<Config>, Event[], string[]][] = [
   ],
 ]
 for (const [name, own, events, expected] of COLLISIONS) {
-  test(`collision: ${name}`, () => {
+  test(`BGP connection collision: ${name}`, () => {
     assert.deepEqual(run({ ...both, config: { ...config, ...own } }, ...events).outcomes, expected)
   })
 }
 
-// The peer dials after our connection was agreed on, when only its KEEPALIVE is missing.
+// The peer connects while the outbound connection is in OpenConfirm and only awaits a KEEPALIVE.
 const late: Session = { ...S.openConfirm, rival: { id: 3, by: 'peer' }, nextId: 4 }
 const LATE: [string, Session, Event, string][] = [
   [
-    'ours stays where our router ID is higher',
+    'outbound wins with the higher local router ID',
     late,
     on(3, openOf()),
     'OpenConfirm, #3: NOTIFICATION 6/7, close #3, disarm rivalHold',
   ],
   [
-    'theirs stays where their router ID is higher',
+    'inbound wins with the higher peer router ID',
     late,
     on(3, openOf({ routerId: HIGHER })),
     'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s, ' +
       '#3: KEEPALIVE, hold 90 s, keepalive 30 s',
   ],
   [
-    'what is Established ends the other one',
+    'reaching Established closes the other connection',
     late,
     on(2, keepalive),
     'Established, #3: NOTIFICATION 6/7, close #3, disarm rivalHold, hold 90 s, sendHold 480 s, settled 600 s, established',
   ],
   [
-    'the peer ends ours: theirs goes on',
+    'inbound continues if the peer ceases outbound to resolve the collision',
     late,
     on(2, notified(6, 7)),
     'OpenSent, close #2, disarm hold keepalive rivalHold, hold 60 s',
   ],
   [
-    'ours ends for another reason: both do',
+    'both connections close if outbound is ceased for another reason',
     late,
     on(2, notified(6, 2)),
     'Idle, close #2, close #3, disarm all, failed: the peer says: Cease: administrative shutdown, idleHold 0 s',
   ],
   [
-    'two that the peer has opened: the later one stays',
+    'the newer of two inbound connections wins',
     { ...late, call: { id: 2, by: 'peer' } },
     on(3, openOf()),
     'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive rivalHold, hold 60 s, ' +
@@ -553,32 +581,32 @@ const LATE: [string, Session, Event, string][] = [
   ],
 ]
 for (const [name, from, event, expected] of LATE) {
-  test(`late collision: ${name}`, () => assert.equal(outcome(step(from, event)), expected))
+  test(`BGP connection collision in OpenConfirm: ${name}`, () => assert.equal(outcome(step(from, event)), expected))
 }
 
-test('a dial that is under way when the peer dials us goes on, and collides', () => {
+test('BGP FSM keeps a pending dial when the peer connects, and resolves the resulting collision', () => {
   const { session, outcomes } = run(S.connect, accepted, { type: 'connected', id: 1 }, on(1, openOf()), on(3, openOf()))
   assert.deepEqual(outcomes.slice(1, 2), ['OpenSent, #1: OPEN, rivalHold 60 s'])
   assert.deepEqual([session.state, session.call, session.rival], ['OpenConfirm', { id: 1, by: 'us' }, null])
 })
 
-test('a dial that fails while the peer is let in changes nothing', () => {
+test('BGP FSM ignores a failed dial while an inbound connection is being opened', () => {
   const { session, outcomes } = run(S.connect, accepted, { type: 'connectFailed', id: 1, why: 'refused' })
   assert.deepEqual([outcomes[1], session.dialling], ['OpenSent', null])
 })
 
-test('a dial under way is given up when the peer’s own connection is Established', () => {
+test('BGP FSM cancels a pending dial when the inbound connection becomes Established', () => {
   const { session, outcomes } = run(S.connect, accepted, on(3, openOf()), on(3, keepalive))
   assert.match(outcomes[2] ?? '', /^Established, close #1,/)
   assert.equal(session.dialling, null)
 })
 
-test('the peer’s own connection is lost while a dial is under way: back to Connect', () => {
+test('BGP FSM returns to Connect if the inbound connection is lost while a dial is pending', () => {
   const { outcomes } = run(S.connect, accepted, { type: 'closed', id: 3, why: 'gone' })
   assert.equal(outcomes[1], 'Connect, close #3, disarm hold keepalive rivalHold, failed: gone, connectRetry 10 s')
 })
 
-test('while Established another connection is ended when it says who it is', () => {
+test('BGP FSM closes a second connection on its OPEN while Established', () => {
   const { outcomes } = run(S.established, accepted, on(3, openOf()), on(2, keepalive))
   assert.deepEqual(outcomes.slice(1), [
     'Established, #3: NOTIFICATION 6/7, close #3, disarm rivalHold',
@@ -588,7 +616,7 @@ test('while Established another connection is ended when it says who it is', () 
 
 const families = (session: Session): string => session.stale.join(' ')
 
-test('RFC 4724: who dials again and says it has restarted takes the place of its old connection', () => {
+test('BGP FSM replaces the established connection when the peer reconnects with the Restart bit (RFC 4724)', () => {
   const up = upWith(restartable, restarting(['ipv4', 'ipv6']))
   const again = restarting(['ipv4'], { restarting: true })
   const { session, outcomes } = run(up, accepted, on(3, again))
@@ -600,13 +628,13 @@ test('RFC 4724: who dials again and says it has restarted takes the place of its
   assert.equal(families(session), 'ipv4 ipv6')
   const back = run(session, on(3, keepalive))
   assert.match(back.outcomes[0] ?? '', /stale 360 s, established$/)
-  assert.equal(families(back.session), 'ipv4', 'of ipv6 it forwards nothing any more')
+  assert.equal(families(back.session), 'ipv4', 'the peer did not preserve IPv6 forwarding state')
   const done = run(back.session, on(3, { ...update, endOfRib: 'ipv4' }))
   assert.equal(done.outcomes[0], 'Established, hold 90 s, deliver update, disarm stale')
   assert.equal(families(done.session), '')
 })
 
-test('RFC 4724: who is broken off and has dialled already goes on with that', () => {
+test("BGP FSM continues on the peer's new connection when the established one is reset (RFC 4724)", () => {
   const { session, outcomes } = run(upWith(restartable, restarting(['ipv4'])), accepted, {
     type: 'closed',
     id: 2,
@@ -620,36 +648,42 @@ test('RFC 4724: who is broken off and has dialled already goes on with that', ()
 })
 
 const KEPT: [string, Config, Open, Event, string][] = [
-  ['the connection breaks', restartable, restarting(['ipv4']), { type: 'closed', id: 2, why: '' }, 'ipv4'],
-  ['and the peer forwards nothing meanwhile', restartable, restarting([]), { type: 'closed', id: 2, why: '' }, ''],
-  ['and it knows no restarts', restartable, { ...openOf(), capabilities: [] }, { type: 'closed', id: 2, why: '' }, ''],
-  ['NOTIFICATION, and both have the N bit', restartable, restarting(['ipv4']), said(notified(6, 4)), 'ipv4'],
+  ['connection loss', restartable, restarting(['ipv4']), { type: 'closed', id: 2, why: '' }, 'ipv4'],
+  ['connection loss without preserved families', restartable, restarting([]), { type: 'closed', id: 2, why: '' }, ''],
   [
-    'NOTIFICATION, and the peer has no N bit',
+    'connection loss without the graceful restart capability',
+    restartable,
+    { ...openOf(), capabilities: [] },
+    { type: 'closed', id: 2, why: '' },
+    '',
+  ],
+  ['a NOTIFICATION with the N bit on both sides', restartable, restarting(['ipv4']), said(notified(6, 4)), 'ipv4'],
+  [
+    "a NOTIFICATION without the peer's N bit",
     restartable,
     restarting(['ipv4'], { notification: false }),
     said(notified(6, 4)),
     '',
   ],
-  ['NOTIFICATION, and we have no N bit', config, restarting(['ipv4']), said(notified(6, 4)), ''],
-  ['Hard Reset', restartable, restarting(['ipv4']), said(notified(6, 9)), ''],
-  ['hold time expired, with the N bit', restartable, restarting(['ipv4']), expired('hold'), 'ipv4'],
+  ['a NOTIFICATION without the local N bit', config, restarting(['ipv4']), said(notified(6, 4)), ''],
+  ['a Hard Reset', restartable, restarting(['ipv4']), said(notified(6, 9)), ''],
+  ['hold timer expiry with the N bit', restartable, restarting(['ipv4']), expired('hold'), 'ipv4'],
   ['BFD', restartable, restarting(['ipv4']), { type: 'peerDown', why: '', independent: false }, ''],
-  ['we stop', restartable, restarting(['ipv4']), stop('drain'), ''],
+  ['a local stop', restartable, restarting(['ipv4']), stop('drain'), ''],
 ]
 for (const [name, own, open, event, expected] of KEPT) {
-  test(`routes of a restarting peer: ${name}: ${expected || 'none'} stale`, () => {
+  test(`BGP graceful restart: stale families after ${name} are: ${expected || 'none'}`, () => {
     assert.equal(families(step(upWith(own, open), event)[0]), expected)
   })
 }
 
 const BFD: readonly (readonly [string, boolean, boolean, string, boolean])[] = [
-  ['it shares the fate of BGP there: the restart goes on', false, true, 'ipv4', true],
-  ['it does not: the restart is over', true, true, '', false],
-  ['it does not, and nothing is open yet: the restart is over', true, false, '', false],
+  ['continues if BFD shares fate with the control plane', false, true, 'ipv4', true],
+  ['is aborted if BFD is control plane independent', true, true, '', false],
+  ['is aborted if BFD is control plane independent and no connection is open', true, false, '', false],
 ]
 for (const [name, independent, isBack, expected, isUp] of BFD) {
-  test(`BFD goes down while the peer restarts, and ${name} (RFC 5882 §4.3)`, () => {
+  test(`on BFD down, the peer's graceful restart ${name} (RFC 5882 §4.3)`, () => {
     const before = { ...upWith(restartable, restarting(['ipv4'])), stale: ['ipv4'] as const }
     const session = isBack ? before : { ...before, state: 'Idle' as const, call: null }
     const [after, actions] = step(session, { type: 'peerDown', why: 'BFD', independent })
@@ -665,7 +699,10 @@ const bfdDown: Event = { type: 'peerDown', why: 'BFD', independent: false }
 const bfdUp: Event = { type: 'peerUp' }
 const endOfRib = on(3, { ...update, endOfRib: 'ipv4' })
 const lost: Event = { type: 'closed', id: 3, why: 'gone' }
-/** A peer that is Established again after its restart, before its End-of-RIB. `meanwhile`: events before that. */
+/**
+ * Returns a session that is Established again after the peer's restart and awaits End-of-RIB. The `meanwhile` events
+ * are applied before it becomes Established.
+ */
 const backWith = (...meanwhile: readonly Event[]): Session => {
   const up = upWith(restartable, restarting(['ipv4']))
   const again = on(3, restarting(['ipv4'], { restarting: true }))
@@ -676,58 +713,67 @@ const backWith = (...meanwhile: readonly Event[]): Session => {
 const DOWN = 'Idle, #3: NOTIFICATION 6/9, close #3, disarm all, down: BFD, idleHold 1 s'
 const OVER = DOWN.replace('Idle, ', 'Idle, disarm stale, ')
 
-// RFC 5882 §4.3.2: with C=0, BFD may be silent because of the restart. That shows when BFD comes back, or does not.
+// RFC 5882 §4.3.2: with C=0, the restart itself may take BFD down. Whether it did shows in whether BFD recovers.
 const AFTER_RESTART: readonly (readonly [string, Session, readonly Event[], readonly string[]])[] = [
-  ['it had come up again before that: it counts at once', backWith(bfdDown, bfdUp), [bfdDown], [OVER]],
-  ['it came up again since: it counts at once', backWith(bfdDown), [bfdUp, bfdDown], ['Established', OVER]],
+  ['closes the session at once if BFD had recovered before BGP', backWith(bfdDown, bfdUp), [bfdDown], [OVER]],
+  ['closes the session at once if BFD recovered after BGP', backWith(bfdDown), [bfdUp, bfdDown], ['Established', OVER]],
   [
-    'it has said nothing since the restart: it counts when it is not back in time',
+    'closes the session after a grace period if it is the first BFD event since the restart',
     backWith(),
     [bfdDown, expired('stale')],
     ['Established, stale 10 s', DOWN],
   ],
   [
-    'and says so twice: the time is not prolonged',
+    'does not extend the grace period when repeated',
     backWith(),
     [bfdDown, bfdDown],
     ['Established, stale 10 s', 'Established'],
   ],
   [
-    'it counts when the peer says by its End-of-RIB that the restart is over',
+    'closes the session when End-of-RIB ends the restart',
     backWith(),
     [bfdDown, endOfRib],
     ['Established, stale 10 s', DOWN.replace('Idle, ', 'Idle, hold 90 s, deliver update, disarm stale, ')],
   ],
   [
-    'it is back in time: it was the restart, and the next one counts at once',
+    'is ignored if BFD recovers in time, but the next failure closes the session at once',
     backWith(),
     [bfdDown, bfdUp, bfdDown],
     ['Established, stale 10 s', 'Established, stale 360 s', OVER],
   ],
   [
-    'it is back in time: what ends the restart later ends nothing else',
+    'does not close the session at End-of-RIB if BFD recovered in time',
     backWith(),
     [bfdDown, bfdUp, endOfRib],
     ['Established, stale 10 s', 'Established, stale 360 s', 'Established, hold 90 s, deliver update, disarm stale'],
   ],
-  ['it was so before, for the second time: BGP is let come up', backWith(bfdDown, bfdUp, bfdDown), [], []],
-  ['it was down before: BGP came up without it, and stays', backWith(bfdDown), [expired('stale')], ['Established']],
+  ['lets BGP re-establish if BFD failed twice beforehand', backWith(bfdDown, bfdUp, bfdDown), [], []],
+  [
+    'keeps a session that was re-established while BFD was already down',
+    backWith(bfdDown),
+    [expired('stale')],
+    ['Established'],
+  ],
 ]
 for (const [name, before, events, expected] of AFTER_RESTART) {
-  test(`a peer is Established again, its End-of-RIB is to come, and BFD goes down: ${name}`, () => {
+  test(`BFD down during the peer's graceful restart ${name}`, () => {
     assert.deepEqual(run(before, ...events).outcomes, expected)
   })
 }
 
-test('what BFD said of one restart does not count in the next', () => {
+test('BGP FSM does not carry BFD status from one graceful restart over to the next', () => {
   const { session } = run(backWith(), bfdDown, lost)
-  assert.deepEqual(run(session, expired('stale')).outcomes, ['Idle'], 'the silence ends nothing any more')
+  assert.deepEqual(
+    run(session, expired('stale')).outcomes,
+    ['Idle'],
+    'the earlier BFD failure must have no further effect',
+  )
   const next = run({ ...backWith(bfdUp), rival: { id: 4, by: 'peer' } }, lost)
   const back = run(next.session, on(4, restarting(['ipv4'], { restarting: true })), on(4, keepalive), bfdDown)
   assert.equal(back.outcomes.at(-1), 'Established, stale 10 s')
 })
 
-test('stale routes are over when the time is', () => {
+test('BGP FSM clears stale families when the stale timer expires', () => {
   const { session } = run(
     upWith(restartable, restarting(['ipv4'])),
     { type: 'closed', id: 2, why: '' },
@@ -736,7 +782,7 @@ test('stale routes are over when the time is', () => {
   assert.equal(families(session), '')
 })
 
-test('RFC 8538: who leaves for good, or is found dead, says Hard Reset, with what is inside; who comes back does not', () => {
+test('BGP FSM wraps the Cease in a Hard Reset for drain, removal and BFD down, but not for reconfiguration (RFC 8538)', () => {
   const up = upWith(restartable, restarting(['ipv4']))
   const word = (event: Event): Notification | undefined => {
     const messages = step(up, event)[1].flatMap((one) => (one.type === 'send' ? [one.message] : []))
@@ -750,7 +796,7 @@ test('RFC 8538: who leaves for good, or is found dead, says Hard Reset, with wha
   assert.equal(bytes(stop('drain', 'é'.repeat(200))).length, 3 + 1 + 254)
 })
 
-test('RFC 9003: the text of a drain', () => {
+test('BGP FSM sends the drain reason as a shutdown communication (RFC 9003)', () => {
   const sent = step(S.established, stop('drain', 'node goes'))[1].find(({ type }) => type === 'send')
   assert.ok(sent?.type === 'send' && sent.message.type === 'notification')
   assert.equal(sent.message.reason, 'node goes')
@@ -759,15 +805,15 @@ test('RFC 9003: the text of a drain', () => {
 const isSet = (session: Session): boolean =>
   ownOpen(session.config, session).capabilities.some((one) => one.type === 'gracefulRestart' && one.restarting)
 
-test('R bit: in every OPEN until the session is Established', () => {
+test('BGP FSM sets the Restart bit in every OPEN until the session is Established', () => {
   const fresh: Session = { ...S.openConfirm, config: restartable, restarting: true }
   assert.equal(isSet(initialSession(restartable, true)), true)
-  assert.equal(isSet(initialSession(config, true)), false, 'without graceful restart')
+  assert.equal(isSet(initialSession(config, true)), false, 'the bit must be clear without graceful restart')
   assert.equal(isSet(run(fresh, { type: 'closed', id: 2, why: '' }).session), true)
   assert.equal(isSet(run(fresh, said(keepalive)).session), false)
 })
 
-/** The milliseconds of each pause when this happens `count` times. */
+/** Applies `once` `count` times and returns the idle hold time in seconds after each. */
 function pauses(count: number, once: (session: Session) => Step): number[] {
   let session: Session = { ...S.idle, attempts: 0 }
   return Array.from({ length: count }, () => {
@@ -779,19 +825,19 @@ function pauses(count: number, once: (session: Session) => Step): number[] {
 
 const flap = (session: Session): Step => step({ ...session, state: 'Established', call, negotiated }, malformed)
 
-test('endless flap: the same malformed UPDATE after each reconnect waits longer and longer', () => {
+test('BGP FSM backs off exponentially when a malformed UPDATE follows every reconnect', () => {
   assert.deepEqual(pauses(11, flap), [0, 1, 2, 4, 8, 16, 32, 64, 120, 120, 120])
 })
 
 const fail = (session: Session): Step => step({ ...session, state: 'OpenSent', call }, said(notified(2, 2)))
 
-test('attempts that fail wait longer and longer; one that succeeds begins anew', () => {
+test('BGP FSM backs off after failed attempts and resets the attempt counter on success', () => {
   assert.deepEqual(pauses(4, fail), [0, 1, 2, 4])
   const { session } = run({ ...S.openConfirm, attempts: 9 }, said(keepalive), { type: 'closed', id: 2, why: '' })
   assert.deepEqual([session.attempts, session.flaps], [0, 1])
 })
 
-test('a session that has settled is no flap', () => {
+test('BGP FSM resets the flap counter once a session has been stable', () => {
   const { session, outcomes } = run({ ...S.established, flaps: 5 }, expired('settled'), malformed)
   assert.equal(session.flaps, 1)
   assert.match(outcomes[1] ?? '', /idleHold 0 s$/)
@@ -806,7 +852,7 @@ const retries = (own: Config): string[] => {
   })
 }
 
-test('dials that reach nobody: 1, 2, 4 … 10 s, or what the user asked for', () => {
+test('BGP FSM retries failed dials after 1, 2, 4, 8 and 10 s, or at the configured interval', () => {
   assert.deepEqual(
     retries(config),
     ['1', '2', '4', '8', '10', '10', '10'].map((s) => `connectRetry ${s} s`),
@@ -814,7 +860,7 @@ test('dials that reach nobody: 1, 2, 4 … 10 s, or what the user asked for', ()
   assert.deepEqual(new Set(retries({ ...config, connectMs: 5000 })), new Set(['connectRetry 5 s']))
 })
 
-test('another program on this node has the session: the next dial follows soon, however often that was said', () => {
+test('BGP FSM retries within 10 s while another process on this node holds the session with the peer', () => {
   let session: Session = S.openSent
   const waits = Array.from({ length: 7 }, () => {
     const id = session.call?.id ?? 0
@@ -829,7 +875,7 @@ test('another program on this node has the session: the next dial follows soon, 
   )
 })
 
-test('a passive session dials never', () => {
+test('BGP FSM never dials in passive mode', () => {
   const passive: Session = { ...S.stopped, config: { ...config, passive: true } }
   const { outcomes } = run(passive, { type: 'start' }, accepted, { type: 'closed', id: 1, why: 'x' }, accepted, {
     ...malformed,
@@ -842,7 +888,7 @@ test('a passive session dials never', () => {
   assert.ok(!outcomes.join().includes('connect #'))
 })
 
-test('hold time 0: once Established nothing is waited for, and no KEEPALIVE is sent', () => {
+test('BGP FSM with hold time 0 runs no hold timer and sends no KEEPALIVEs once Established', () => {
   const { outcomes } = run(S.openSent, said(openOf({ holdMs: 0 })), said(keepalive), said(update), expired('keepalive'))
   assert.deepEqual(outcomes, [
     'OpenConfirm, #2: KEEPALIVE, disarm keepalive, hold 60 s',
@@ -852,7 +898,7 @@ test('hold time 0: once Established nothing is waited for, and no KEEPALIVE is s
   ])
 })
 
-test('hold time 0: a peer that never confirms is not waited for for ever', () => {
+test('BGP FSM with hold time 0 still times out if the peer never confirms the OPEN', () => {
   const { session, outcomes } = run(S.openSent, said(openOf({ holdMs: 0 })), expired('hold'))
   assert.equal(session.state, 'Idle')
   assert.equal(
@@ -862,14 +908,14 @@ test('hold time 0: a peer that never confirms is not waited for for ever', () =>
 })
 
 const REFRESHES: [string, Open, object, boolean][] = [
-  ['a family that is spoken', openOf(), {}, true],
-  ['a family that is not', openOf({ families: ['ipv4'] }), { family: 'ipv6', afi: 2 }, false],
-  ['a family that nobody knows', openOf(), { family: null, afi: 25 }, false],
-  ['a subtype of RFC 7313', openOf(), { subtype: 1 }, false],
-  ['of a peer that has no such capability', { ...openOf(), capabilities: [] }, {}, false],
+  ['for a negotiated family', openOf(), {}, true],
+  ['for a family that was not negotiated', openOf({ families: ['ipv4'] }), { family: 'ipv6', afi: 2 }, false],
+  ['for an unknown family', openOf(), { family: null, afi: 25 }, false],
+  ['with an RFC 7313 subtype', openOf(), { subtype: 1 }, false],
+  ['from a peer without the capability', { ...openOf(), capabilities: [] }, {}, false],
 ]
 for (const [name, open, fields, isDelivered] of REFRESHES) {
-  test(`ROUTE-REFRESH, ${name}: ${isDelivered ? 'answered' : 'ignored'}`, () => {
+  test(`a ROUTE-REFRESH ${name} is ${isDelivered ? 'answered' : 'ignored'}`, () => {
     const [next, actions] = step(upWith(config, open), said(refresh(fields)))
     assert.equal(next.state, 'Established')
     assert.equal(
@@ -879,13 +925,13 @@ for (const [name, open, fields, isDelivered] of REFRESHES) {
   })
 }
 
-test('what comes from connections that are over is nobody’s', () => {
+test('BGP FSM ignores events from connections that are already closed', () => {
   for (const event of [on(7, keepalive), { ...malformed, id: 7 }, { type: 'closed', id: 7, why: '' }] as const) {
     assert.deepEqual(step(S.established, event), [S.established, []])
   }
 })
 
-test('stopped and started again, it begins as if nothing had been wrong', () => {
+test('BGP FSM resets its attempt and flap counters when stopped and restarted', () => {
   const { session } = run({ ...S.idle, attempts: 9, flaps: 9 }, stop('drain'), { type: 'start' })
   assert.deepEqual([session.state, session.attempts, session.flaps], ['Connect', 0, 0])
 })

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * One BGP session as a pure state machine: RFC 4271 §8, with RFC 4724 and 8538 (restarts), 5492 (capabilities), 6286
- * (router IDs), 6608 (unexpected messages), 9384 (BFD) and 9687 (a peer that reads nothing).
+ * Implements the BGP finite state machine (RFC 4271 §8) as a pure function, with RFC 4724 and 8538 (graceful restart),
+ * 5492 (capabilities), 6286 (router IDs), 6608 (unexpected messages), 9384 (BFD) and 9687 (send hold timer).
  *
- * `step` takes an event and returns the next session and the actions to carry out. It has no socket, timer or clock:
- * session.ts carries out the actions, negotiate.ts checks OPENs, and offer.ts decides what ours leaves out. Until both
- * sides have sent their OPENs there may be two connections, one in each direction: `call` is the leading one, which
- * `state` describes, and `rival` is the other.
+ * `stepBgpSession` applies an event and returns the next state and the actions to execute. It has no socket, timer or
+ * clock: session.ts executes the actions, negotiate.ts validates OPENs, and capability-fallback.ts decides which
+ * capabilities our OPEN omits. Until both sides have sent their OPENs there may be one connection in each direction:
+ * `primary`, which `state` describes, and `colliding`.
  *
- * Differences from the RFC: there is no DelayOpen (§8.1.1, optional). A dial that fails, or that a peer in Idle rejects
- * (6/5), leads to Active and not to Idle, so that the peer can connect to us. We wait for the peer's OPEN for one
- * minute and not four, and as long for its KEEPALIVE if the hold time is 0.
+ * Deviations from the RFC: DelayOpen (§8.1.1, optional) is not implemented. A dial that fails, or that a peer in Idle
+ * rejects (NOTIFICATION 6/5), leads to Active instead of Idle, so that the peer can connect to us. The timeout for the
+ * peer's OPEN is one minute instead of four, and also applies to its first KEEPALIVE if the hold time is 0.
  */
 import type { Message, Update } from './codec/message.ts'
 import {
@@ -49,7 +49,7 @@ import { connectRetryMs, keepaliveMs, STALE_ROUTES_MS, sendHoldMs, type TimerNam
 export type { Action, Call, Event, Intervals, Session, State, Step, StopReason } from './fsm-state.ts'
 export { initialSession } from './fsm-state.ts'
 
-/** The session after `event`, and the actions to carry out, in this order. */
+/** Applies an event to the BGP state machine. Returns the next state and the actions to execute in order. */
 export function step(session: Session, event: Event): Step {
   switch (event.type) {
     case 'start':
@@ -95,7 +95,7 @@ function onMessage(session: Session, id: number, message: Message): Step {
   switch (message.type) {
     case 'notification':
       return onNotification(session, message)
-    case 'open': // §6.8 allows a second connection, but no second OPEN on the same one
+    case 'open': // RFC 4271 §6.8 allows a second connection, but not a second OPEN on the same one.
       return onUnexpected(session, 'open')
     case 'keepalive':
       return [session, armHold(session)]
@@ -115,7 +115,10 @@ function onUpdate(session: Session, update: Update): Step {
   return [next, [...actions, disarm('stale'), ...more]]
 }
 
-/** RFC 2918 §4: a refresh that was not negotiated is ignored. Subtypes are only for speakers of RFC 7313. */
+/**
+ * Returns whether a ROUTE-REFRESH should be handled. It is ignored if the capability or family was not negotiated (RFC
+ * 2918 §4), or if it has an RFC 7313 subtype.
+ */
 function isAnswered({ negotiated }: Session, { family, subtype }: Extract<Message, { type: 'routeRefresh' }>): boolean {
   if (negotiated?.routeRefresh !== true || family === null || subtype !== 0) return false
   return negotiated.dialect.families.has(family)
@@ -125,7 +128,9 @@ function deliver(message: Extract<Action, { type: 'deliver' }>['message']): Acti
   return { type: 'deliver', message }
 }
 
-/** Any message shows that the peer is alive. */
+/**
+ * Returns the action that restarts the hold timer, if there is one. Any received message shows that the peer is alive.
+ */
 function armHold({ negotiated }: Session): Action[] {
   return negotiated === null || negotiated.holdMs === 0 ? [] : [arm('hold', negotiated.holdMs)]
 }
@@ -169,7 +174,7 @@ function onExpired(session: Session, timer: TimerName): Step {
   }
 }
 
-/** §8.2.2, event 9: gives up the unanswered dial and dials again. */
+/** Handles expiry of the connect retry timer: abandons any pending dial and dials again (RFC 4271 §8.2.2, event 9). */
 function onConnectRetry(session: Session): Step {
   if (session.state === 'Active') return begin(session)
   if (session.state !== 'Connect' || session.dialling === null) return [session, []]
@@ -182,17 +187,20 @@ function sendKeepalive({ negotiated }: Session, call: Call): Action[] {
   return [send(call, { type: 'keepalive' }), arm('keepalive', negotiated.keepaliveMs)]
 }
 
-/** RFC 9687 §4.2. No NOTIFICATION is sent: it would wait behind data that the peer does not read. */
+/**
+ * Aborts the session when the send hold timer expires (RFC 9687 §4.2). No NOTIFICATION is sent, because it would queue
+ * behind data that the peer is not reading.
+ */
 function onSendHoldExpired(session: Session): Step {
   const seconds = sendHoldMs(session.negotiated?.holdMs ?? 0) / 1000
   return fall(session, { why: `the peer has read nothing for ${seconds} s`, say: null, abort: true })
 }
 
 /**
- * Events that end no connection: the peer is reachable again, or its settings change.
+ * Handles BFD reporting that the peer is reachable again. This never closes a connection.
  *
- * A session that waits before it dials, or before it accepts a connection, stops waiting. A dial under way is left
- * alone: the kernel repeats it every few seconds.
+ * A session that is backing off before it dials or accepts connections resumes immediately. A pending dial is left
+ * alone, because the kernel retransmits its SYN every few seconds.
  */
 function onPeerUp(before: Session): Step {
   if (before.stale.length === 0) return hurry(before)
@@ -209,7 +217,7 @@ function hurry(session: Session): Step {
   return [next, [disarm('idleHold'), ...actions]]
 }
 
-/** Applies other intervals. A running timer starts again only if its own interval has changed. */
+/** Applies new runtime settings to the BGP session. A running timer restarts only if its interval has changed. */
 function onConfigure(session: Session, intervals: Intervals): Step {
   const config = { ...session.config, ...intervals }
   const next: Session = { ...session, config }
@@ -221,7 +229,10 @@ function onConfigure(session: Session, intervals: Intervals): Step {
   return [next, [arm('connectRetry', connectRetryMs(session.attempts, config.connectMs))]]
 }
 
-/** A session that may dial from now on does so at once. If it must not dial any more, a dial under way ends. */
+/**
+ * Handles a change of passive mode. A session that becomes active dials immediately, and one that becomes passive
+ * cancels its pending dial.
+ */
 function onPassive(session: Session): Step {
   const { state, config, dialling } = session
   if (state === 'Active') return config.passive ? [session, [disarm('connectRetry')]] : begin(session)

@@ -42,71 +42,101 @@ const agreed = (own: Partial<Config>, open: Partial<Open>, plain = false) => {
   return outcome.negotiated
 }
 
-// RFC 4271 §6.2. `ok`, or the subcode of OPEN Message Error.
+// OPEN validation (RFC 4271 §6.2). The expected result is `ok` or the OPEN Message Error subcode.
 const JUDGED: [string, Partial<Config>, Partial<Open>, 'ok' | number][] = [
-  ['the AS that is expected', {}, {}, 'ok'],
-  ['another AS', { remoteAs: 64_502 }, {}, 2],
-  ['no 4-octet number: the 2-octet one counts', {}, { capabilities: [] }, 'ok'],
-  ['no 4-octet number, another AS', {}, { capabilities: [], asn: 1 }, 2],
-  ['a 4-octet number', { remoteAs: 4_200_000_000 }, { asn: 23_456, capabilities: [ipv4, as4(4_200_000_000)] }, 'ok'],
-  ['another 4-octet number', { remoteAs: 4_200_000_000 }, { asn: 23_456, capabilities: [ipv4, as4(4_200_000_001)] }, 2],
-  ['a small number in four octets behind AS_TRANS', {}, { asn: 23_456 }, 'ok'],
-  ['two numbers that contradict each other', {}, { asn: 64_502 }, 2],
-  ['AS_TRANS and no more', { remoteAs: 'external' }, { asn: 23_456, capabilities: [ipv4] }, 2],
-  ['AS_TRANS in four octets', { remoteAs: 'external' }, { asn: 23_456, capabilities: [ipv4, as4(23_456)] }, 2],
-  ['RFC 7607: AS 0', { remoteAs: 'external' }, { asn: 0, capabilities: [ipv4] }, 2],
-  ['RFC 7607: AS 0 in four octets', { remoteAs: 'external' }, { asn: 23_456, capabilities: [ipv4, as4(0)] }, 2],
-  ['any external one', { remoteAs: 'external' }, {}, 'ok'],
-  ['external wanted, ours told', { remoteAs: 'external' }, { asn: 64_500, capabilities: [ipv4, as4(64_500)] }, 2],
-  ['internal wanted, ours told', { remoteAs: 'internal' }, { asn: 64_500, capabilities: [ipv4, as4(64_500)] }, 'ok'],
-  ['internal wanted, another told', { remoteAs: 'internal' }, {}, 2],
-  ['RFC 6286: router ID 0', {}, { routerId: 0 }, 3],
-  ['RFC 6286: our own router ID, of another AS', {}, { routerId: config.routerId }, 'ok'],
+  ['the expected AS number', {}, {}, 'ok'],
+  ['an unexpected AS number', { remoteAs: 64_502 }, {}, 2],
+  ['the expected 2-octet AS number and no 4-octet capability', {}, { capabilities: [] }, 'ok'],
+  ['an unexpected 2-octet AS number and no 4-octet capability', {}, { capabilities: [], asn: 1 }, 2],
   [
-    'RFC 6286: our own router ID, within our AS',
+    'the expected 4-octet AS number',
+    { remoteAs: 4_200_000_000 },
+    { asn: 23_456, capabilities: [ipv4, as4(4_200_000_000)] },
+    'ok',
+  ],
+  [
+    'an unexpected 4-octet AS number',
+    { remoteAs: 4_200_000_000 },
+    { asn: 23_456, capabilities: [ipv4, as4(4_200_000_001)] },
+    2,
+  ],
+  ['AS_TRANS and a small AS number in the 4-octet capability', {}, { asn: 23_456 }, 'ok'],
+  ['contradicting 2-octet and 4-octet AS numbers', {}, { asn: 64_502 }, 2],
+  ['AS_TRANS and no 4-octet capability', { remoteAs: 'external' }, { asn: 23_456, capabilities: [ipv4] }, 2],
+  [
+    'AS_TRANS in the 4-octet capability',
+    { remoteAs: 'external' },
+    { asn: 23_456, capabilities: [ipv4, as4(23_456)] },
+    2,
+  ],
+  ['AS 0 (RFC 7607)', { remoteAs: 'external' }, { asn: 0, capabilities: [ipv4] }, 2],
+  [
+    'AS 0 in the 4-octet capability (RFC 7607)',
+    { remoteAs: 'external' },
+    { asn: 23_456, capabilities: [ipv4, as4(0)] },
+    2,
+  ],
+  ['a foreign AS when any external AS is expected', { remoteAs: 'external' }, {}, 'ok'],
+  [
+    'the local AS when an external AS is expected',
+    { remoteAs: 'external' },
+    { asn: 64_500, capabilities: [ipv4, as4(64_500)] },
+    2,
+  ],
+  [
+    'the local AS when an internal peer is expected',
+    { remoteAs: 'internal' },
+    { asn: 64_500, capabilities: [ipv4, as4(64_500)] },
+    'ok',
+  ],
+  ['a foreign AS when an internal peer is expected', { remoteAs: 'internal' }, {}, 2],
+  ['router ID 0 (RFC 6286)', {}, { routerId: 0 }, 3],
+  ['the local router ID from another AS (RFC 6286)', {}, { routerId: config.routerId }, 'ok'],
+  [
+    'the local router ID from the local AS (RFC 6286)',
     { remoteAs: 'internal' },
     { asn: 64_500, capabilities: [], routerId: config.routerId },
     3,
   ],
-  ['a router ID that is a multicast address', {}, { routerId: 0xe0_00_00_01 }, 'ok'],
+  ['a multicast address as router ID', {}, { routerId: 0xe0_00_00_01 }, 'ok'],
   ['hold time 0', {}, { holdSeconds: 0 }, 'ok'],
   ['hold time 1 s', {}, { holdSeconds: 1 }, 6],
   ['hold time 2 s', {}, { holdSeconds: 2 }, 6],
   ['hold time 3 s', {}, { holdSeconds: 3 }, 'ok'],
-  ['no family of ours', {}, { capabilities: [{ type: 'otherFamily', afi: 25, safi: 65 }, as4(64_501)] }, 7],
-  ['IPv6 with one who says nothing of families', { families: ['ipv6'] }, { capabilities: [] }, 7],
+  ['no common address family', {}, { capabilities: [{ type: 'otherFamily', afi: 25, safi: 65 }, as4(64_501)] }, 7],
+  ['no address families when only IPv6 is configured', { families: ['ipv6'] }, { capabilities: [] }, 7],
 ]
 for (const [name, own, open, expected] of JUDGED) {
-  test(`OPEN: ${name}: ${expected}`, () => {
+  test(`negotiateOpen validates an OPEN with ${name} (result or error subcode: ${expected})`, () => {
     const outcome = judge(own, open)
     assert.equal(outcome.ok ? 'ok' : outcome.subcode, expected)
   })
 }
 
-test('RFC 5492 §5: a refused peer is told which capabilities were missed', () => {
+test('negotiateOpen lists the missing capabilities in the error data (RFC 5492 §5)', () => {
   const outcome = judge({}, { capabilities: [{ type: 'otherFamily', afi: 25, safi: 65 }] })
   assert.deepEqual(outcome.ok ? null : [...outcome.data], [1, 4, 0, 1, 0, 1, 1, 4, 0, 2, 0, 1])
 })
 
 const refused = judge({ remoteAs: 64_502 }, {})
-test('a refusal says what was expected', () => {
+test('negotiateOpen names the received and the expected AS number when they differ', () => {
   assert.equal(refused.ok ? '' : refused.why, 'the peer says it is AS 64501, expected 64502')
 })
 
 const FAMILIES: [string, Partial<Config>, readonly Capability[], boolean, string][] = [
   ['both', {}, [ipv4, ipv6], false, 'ipv4 ipv6'],
-  ['the peer has IPv4 alone', {}, [ipv4], false, 'ipv4'],
-  ['the peer says nothing', {}, [], false, 'ipv4'],
-  ['we have IPv6 alone', { families: ['ipv6'] }, [ipv4, ipv6], false, 'ipv6'],
-  ['we have said nothing', {}, [ipv4, ipv6], true, 'ipv4'],
+  ['the peer advertises only IPv4', {}, [ipv4], false, 'ipv4'],
+  ['the peer advertises no families', {}, [], false, 'ipv4'],
+  ['only IPv6 is configured', { families: ['ipv6'] }, [ipv4, ipv6], false, 'ipv6'],
+  ['the local OPEN has no capabilities', {}, [ipv4, ipv6], true, 'ipv4'],
 ]
 for (const [name, own, capabilities, plain, expected] of FAMILIES) {
-  test(`families, ${name}: ${expected}`, () => {
+  test(`negotiateOpen selects address families (${name}): ${expected}`, () => {
     assert.equal([...agreed(own, { capabilities }, plain).dialect.families].join(' '), expected)
   })
 }
 
-test('what both have, and nothing else', () => {
+test('negotiateOpen enables only the capabilities that both sides advertise', () => {
   const extended: Capability[] = [
     { type: 'extendedMessage' },
     { type: 'routeRefresh' },
@@ -134,13 +164,13 @@ test('what both have, and nothing else', () => {
   assert.deepEqual([none.routeRefresh, none.peerRestart, none.notificationRestart], [false, null, false])
 })
 
-test('hold time and KEEPALIVEs: the shorter one, a third of it', () => {
+test('negotiateOpen selects the shorter hold time and a third of it as the keepalive interval', () => {
   const { holdMs, keepaliveMs } = agreed({ holdMs: 30_500 }, {})
   assert.deepEqual([holdMs, keepaliveMs], [30_000, 10_000])
 })
 
 const gracefulRestart = { restartSeconds: 120 }
-test('the N bit counts where both set it (RFC 8538)', () => {
+test('negotiateOpen enables graceful restart on NOTIFICATION only if both sides set the N bit (RFC 8538)', () => {
   const restart: Capability = {
     type: 'gracefulRestart',
     restarting: false,
@@ -157,7 +187,7 @@ test('the N bit counts where both set it (RFC 8538)', () => {
   )
 })
 
-test('what we say', () => {
+test('buildLocalOpen advertises the default capabilities', () => {
   assert.deepEqual(ownOpen(config, usual), {
     type: 'open',
     asn: 64_500,
@@ -174,12 +204,12 @@ test('what we say', () => {
   })
 })
 
-test('a hold time of whole seconds, as long as an OPEN can tell it', () => {
+test('buildLocalOpen rounds the hold time down to seconds and caps it at 65,535', () => {
   const told = [3999, 65_535_000, 86_400_000].map((holdMs) => ownOpen({ ...config, holdMs }, usual).holdSeconds)
   assert.deepEqual(told, [3, 65_535, 65_535])
 })
 
-test('what we say with everything', () => {
+test('buildLocalOpen advertises all optional capabilities when they are configured', () => {
   const all: Config = { ...config, localAsn: 4_200_000_000, extendedNextHop: true, gracefulRestart, hostname: 'node1' }
   const { asn, capabilities } = ownOpen(all, { restarting: true, offer: FULL_OFFER })
   assert.equal(asn, 23_456)
@@ -201,6 +231,6 @@ test('what we say with everything', () => {
   ])
 })
 
-test('RFC 5492 §3: nothing but the old fields', () => {
+test('buildLocalOpen sends no capabilities at the last fallback step (RFC 5492 §3)', () => {
   assert.deepEqual(ownOpen(config, { restarting: false, offer: { ...FULL_OFFER, step: 3 } }).capabilities, [])
 })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Our OPEN, the check of the peer's OPEN, and the session that results from both. */
+/**
+ * Implements BGP capability negotiation: builds the local OPEN, validates the peer's OPEN, and derives the session
+ * parameters from both.
+ */
 import { AS_TRANS } from './codec/as-path.ts'
 import { PLAIN_MAX_BYTES } from './codec/header.ts'
 import type { AddressFamily, Capability, Dialect, GracefulRestart, Open } from './codec/message.ts'
@@ -8,54 +11,63 @@ import { type Feature, featuresOf, leftOutBy, type OpenOffer } from './offer.ts'
 import { keepaliveMs, negotiatedHoldMs } from './timing.ts'
 
 export type Config = Readonly<{
-  /** The AS number that the peer knows us by. */
+  /** Local AS number as seen by the peer. */
   localAsn: number
-  /** A fixed number, or any AS that is (not) ours. */
+  /** Expected AS number of the peer. `internal` accepts only the local AS, and `external` any other. */
   remoteAs: number | 'internal' | 'external'
-  /** An IPv4 address as a number, not 0 (RFC 6286). */
+  /** BGP identifier: an IPv4 address as a non-zero number (RFC 6286). */
   routerId: number
-  /** 0: no limit; else at least 3,000. */
+  /** Hold time to propose in milliseconds: at least 3,000, or 0 to disable the hold timer. */
   holdMs: number
-  /** Null or 0: a third of the hold time. */
+  /** Interval between KEEPALIVEs in milliseconds. Null or 0 selects a third of the hold time. */
   keepaliveMs: number | null
-  /** Between dials; null: 1 s at first, then longer and longer. */
+  /** Interval between connection attempts in milliseconds. Null selects exponential backoff from 1 s. */
   connectMs: number | null
-  /** Never dials; waits for the peer to dial. */
+  /** If true, the session never dials and only accepts connections from the peer. */
   passive: boolean
   families: readonly AddressFamily[]
-  /** Nobody has asked for these families by name, so a session with only one of them lacks nothing. */
+  /**
+   * Set if the address families were not configured explicitly, so that a session with only one of them is not reported
+   * as incomplete.
+   */
   isAnyFamilyEnough?: true
-  /** IPv4 prefixes may be sent and received with an IPv6 next hop (RFC 8950). */
+  /** If true, IPv4 prefixes may be sent and received with an IPv6 next hop (RFC 8950). */
   extendedNextHop: boolean
-  /** We keep forwarding while this program restarts, for at most so long; null: only the peer's restarts count. */
+  /**
+   * Graceful restart time to advertise: the maximum time for which this node keeps forwarding while the speaker
+   * restarts. Null selects helper mode, which supports only the peer's restarts.
+   */
   gracefulRestart: Readonly<{ restartSeconds: number }> | null
-  /** For the peer's operators; null: not sent. */
+  /** Hostname to advertise for the peer's operators, or null to send none. */
   hostname: string | null
 }>
 
-/** The state of the session that changes our OPEN. */
+/** Session state that affects the contents of the local OPEN. */
 export type Circumstances = Readonly<{
-  /** This program has restarted, and the session is not back yet (RFC 4724, R bit). */
+  /** True if this speaker has restarted and the session is not re-established yet (Restart bit, RFC 4724). */
   restarting: boolean
-  /** What is left out for a peer that refuses capabilities. */
+  /** Determines which capabilities are omitted for a peer that rejects them. */
   offer: OpenOffer
 }>
 
-/** The properties of a session that follow from both OPENs. */
+/** Parameters of a BGP session, as negotiated from both OPEN messages. */
 export type Negotiated = Readonly<{
   dialect: Dialect
   peerAsn: number
   peerRouterId: number
   internal: boolean
-  /** 0: no limit. */
+  /** Negotiated hold time in milliseconds, or 0 if the hold timer is disabled. */
   holdMs: number
-  /** 0: no KEEPALIVEs are sent. */
+  /** Interval between KEEPALIVEs in milliseconds, or 0 if none are sent. */
   keepaliveMs: number
-  /** Both sides support ROUTE-REFRESH. */
+  /** True if both sides support ROUTE-REFRESH. */
   routeRefresh: boolean
-  /** The peer's graceful restart capability; null: the peer does not know End-of-RIB (RFC 4724 §2). */
+  /**
+   * The peer's graceful restart capability, or null if it was not negotiated, in which case the peer does not support
+   * End-of-RIB (RFC 4724 §2).
+   */
   peerRestart: GracefulRestart | null
-  /** Both sides keep routes after a NOTIFICATION, unless it is a Hard Reset (RFC 8538). */
+  /** True if both sides retain routes after a NOTIFICATION other than a Hard Reset (N bit, RFC 8538). */
   notificationRestart: boolean
   sent: Open
   received: Open
@@ -68,7 +80,7 @@ const MOST_2_OCTETS = 65_535
 const MOST_EXTENDED_BYTES = 65_535
 const NOTHING = new Uint8Array(0)
 
-/** Our OPEN. */
+/** Builds the OPEN message to send to a BGP peer, without the capabilities that the fallback omits. */
 export function ownOpen(config: Config, { restarting, offer }: Circumstances): Open {
   const { localAsn, holdMs, routerId } = config
   const leftOut = leftOutBy(offer, ownFeatures(config))
@@ -82,18 +94,18 @@ export function ownOpen(config: Config, { restarting, offer }: Circumstances): O
   }
 }
 
-/** The features of our full OPEN. */
+/** Returns the capability names of the local OPEN when nothing is omitted. */
 export function ownFeatures(config: Config): Feature[] {
   return featuresOf(ownCapabilities(config, false))
 }
 
-/** The features of our full OPEN that `sent` does not have. */
+/** Returns the names of the local capabilities that the OPEN `sent` omits. */
 export function leftOutOf(config: Config, sent: Open): Feature[] {
   const offered = featuresOf(sent.capabilities)
   return ownFeatures(config).filter((feature) => !offered.includes(feature))
 }
 
-/** What the configuration asks for, and the session does not have. */
+/** Returns the names of the capabilities that the configuration requests but the BGP session did not negotiate. */
 export function lacksOf(config: Config, { dialect, peerRestart, sent }: Negotiated): Feature[] {
   const leftOut = leftOutOf(config, sent)
   const families = config.families
@@ -120,18 +132,24 @@ function ownCapabilities(config: Config, restarting: boolean): Capability[] {
   ]
 }
 
-/** RFC 4724 §3: without families, the capability says that we support the peer's restarts and send End-of-RIB. */
+/**
+ * Builds the local graceful restart capability. Without address families it signals only that we support the peer's
+ * restarts and send End-of-RIB (RFC 4724 §3).
+ */
 function ownRestart({ gracefulRestart, families }: Config, restarting: boolean): GracefulRestart {
   if (gracefulRestart === null) {
     return { type: 'gracefulRestart', restarting: false, notification: false, restartSeconds: 0, families: [] }
   }
-  // The kernel forwards, and does not depend on this program.
+  // Forwarding state is always preserved, because the kernel forwards independently of this process.
   const preserved = families.map((family) => ({ family, preserved: true }))
   const { restartSeconds } = gracefulRestart
   return { type: 'gracefulRestart', restarting, notification: true, restartSeconds, families: preserved }
 }
 
-/** Checks the peer's OPEN (RFC 4271 §6.2) and combines it with ours. */
+/**
+ * Validates the peer's OPEN (RFC 4271 §6.2) and combines it with the local one. Returns the negotiated parameters, or
+ * the OPEN error subcode, data and reason.
+ */
 export function negotiate(config: Config, sent: Open, received: Open): Outcome {
   const peerAsn = asnOf(received)
   const internal = peerAsn === config.localAsn
@@ -139,7 +157,7 @@ export function negotiate(config: Config, sent: Open, received: Open): Outcome {
     return refused('peerAs', `the peer says it is AS ${peerAsn ?? received.asn}, expected ${expectation(config)}`)
   }
   if (received.routerId === 0) return refused('identifier', 'the peer has no router ID')
-  // RFC 6286 §2.2: a router ID is unique within an AS.
+  // RFC 6286 §2.2: a router ID must be unique within an AS.
   if (internal && received.routerId === config.routerId) {
     return refused('identifier', 'the peer has our own router ID')
   }
@@ -176,7 +194,10 @@ function combined(config: Config, { sent, received, families, peerAsn, internal 
   }
 }
 
-/** The peer's AS number; null: its two fields contradict each other, or it is invalid (RFC 6793 §4.1, RFC 7607). */
+/**
+ * Returns the peer's AS number from its OPEN. Returns null if the number is invalid, or if the 2-octet field
+ * contradicts the 4-octet capability (RFC 6793 §4.1, RFC 7607).
+ */
 function asnOf({ asn, capabilities }: Open): number | null {
   const capability = capabilities.find((one) => one.type === 'fourOctetAs')
   const real = capability?.asn ?? asn
@@ -194,7 +215,10 @@ function expectation({ remoteAs, localAsn }: Config): string {
   return remoteAs === 'external' ? `any but our own, ${localAsn}` : `${remoteAs}`
 }
 
-/** RFC 4760 §8: an OPEN without families means IPv4. */
+/**
+ * Returns the configured address families that both OPENs advertise. An OPEN without families implies IPv4 (RFC 4760
+ * §8).
+ */
 function commonFamilies(sent: Open, received: Open, own: readonly AddressFamily[]): Set<AddressFamily> {
   const [ours, theirs] = [familiesOf(sent), familiesOf(received)]
   return new Set(own.filter((family) => ours.has(family) && theirs.has(family)))
@@ -211,7 +235,7 @@ function extendedNextHops({ capabilities }: Open): Set<AddressFamily> {
 }
 
 function restartOf({ capabilities }: Open): GracefulRestart | null {
-  // RFC 4724 §3: the last one counts.
+  // RFC 4724 §3: only the last instance of the capability applies.
   return capabilities.findLast((one) => one.type === 'gracefulRestart') ?? null
 }
 
@@ -219,7 +243,10 @@ function has({ capabilities }: Open, type: Capability['type']): boolean {
   return capabilities.some((one) => one.type === type)
 }
 
-/** RFC 5492 §5: the capabilities that the peer lacks, encoded as in an OPEN (RFC 4760 §8). */
+/**
+ * Encodes the multiprotocol capabilities that the peer is missing (RFC 4760 §8), as data for an Unsupported Capability
+ * NOTIFICATION (RFC 5492 §5).
+ */
 function lacking({ families }: Config): Uint8Array {
   return Uint8Array.from(families.flatMap((family) => [1, 4, 0, family === 'ipv4' ? 1 : 2, 0, 1]))
 }

@@ -8,10 +8,13 @@ const SIX: readonly Feature[] = ['IPv6', 'route refresh', '4-octet AS', 'hostnam
 const FOUR: readonly Feature[] = ['IPv4', ...SIX.slice(1)]
 const [BASIC, LATE] = ['route refresh, hostname', REFUSING_MS]
 
-/** The data of each 2/7 with its time, and what the next OPEN leaves out. test/scenarios/ has whole sessions. */
+/**
+ * Each case lists the data and time of successive Unsupported Capability (2/7) NOTIFICATIONs, and the capabilities that
+ * the next OPEN omits. The scenario tests cover complete sessions.
+ */
 const CASES: readonly (readonly [string, readonly Feature[], readonly (readonly [string, number])[], string])[] = [
   [
-    'one named after the other',
+    'omits each capability that the peer rejects by name',
     FOUR,
     [
       ['4900', 0],
@@ -20,7 +23,7 @@ const CASES: readonly (readonly [string, readonly Feature[], readonly (readonly 
     BASIC,
   ],
   [
-    'a name that is left out already counts as none',
+    'advances a step if the peer names a capability that is already omitted',
     FOUR,
     [
       ['0200', 0],
@@ -28,11 +31,11 @@ const CASES: readonly (readonly [string, readonly Feature[], readonly (readonly 
     ],
     BASIC,
   ],
-  ['a length beyond the data', FOUR, [['02ff', 0]], 'route refresh'],
-  ['a family that we do not offer', FOUR, [['010400020001', 0]], 'hostname'],
-  ['the only family, if it is IPv6', SIX, [['010400020001', 0]], 'hostname'],
+  ['accepts a capability length that exceeds the error data', FOUR, [['02ff', 0]], 'route refresh'],
+  ['advances a step if the peer names a family that was not advertised', FOUR, [['010400020001', 0]], 'hostname'],
+  ['keeps IPv6 if it is the only family', SIX, [['010400020001', 0]], 'hostname'],
   [
-    'just before the minute',
+    'keeps families and 4-octet AS numbers just before one minute of rejections',
     FOUR,
     [
       ['', 0],
@@ -42,7 +45,7 @@ const CASES: readonly (readonly [string, readonly Feature[], readonly (readonly 
     BASIC,
   ],
   [
-    'after the minute',
+    'omits all capabilities after one minute of rejections',
     FOUR,
     [
       ['', 0],
@@ -52,7 +55,7 @@ const CASES: readonly (readonly [string, readonly Feature[], readonly (readonly 
     FOUR.join(', '),
   ],
   [
-    'IPv6 alone is never tried without capabilities',
+    'never sends an OPEN without capabilities for an IPv6-only session',
     SIX,
     [
       ['', 0],
@@ -63,7 +66,7 @@ const CASES: readonly (readonly [string, readonly Feature[], readonly (readonly 
   ],
 ]
 for (const [name, ours, refusals, expected] of CASES) {
-  test(`refusals, ${name}`, () => {
+  test(`BGP capability fallback ${name}`, () => {
     let offer = FULL_OFFER
     for (const [at, [data, nowMs]] of refusals.entries())
       offer = afterRefusal(offer, {

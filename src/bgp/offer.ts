@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides which capabilities our OPEN leaves out for a peer that refuses it. RFC 5492 §3 tells peers to ignore what they
- * do not know. Some answer with a NOTIFICATION instead, and others close the connection, as a peer that restarts does.
+ * Implements BGP capability fallback: decides which capabilities the local OPEN omits for a peer that rejects it. RFC
+ * 5492 §3 requires peers to ignore unknown capabilities, but some respond with a NOTIFICATION, and others close the
+ * connection just as a restarting peer does.
  */
 import { listedCapabilities } from './codec/capabilities.ts'
 import { ERROR_CODES } from './codec/header.ts'
@@ -19,48 +20,60 @@ const FEATURES = {
   ipv4: 'IPv4',
   ipv6: 'IPv6',
 } as const
-/** A capability of our OPEN, by the name that people read. */
+/** Human-readable name of a capability in the local OPEN. */
 export type Feature = (typeof FEATURES)[keyof typeof FEATURES]
 
 const EXTRAS: readonly Feature[] = ['hostname', 'extended message', 'graceful restart']
-/** What each step leaves out. */
+/** Capabilities omitted at each fallback step. */
 const STEPS = [[], EXTRAS, [...EXTRAS, 'route refresh', 'extended next hop'], Object.values(FEATURES)] as const
 const [BASIC, BARE] = [2, 3]
 
-/** Families and 4-octet AS numbers stay in the OPEN until the peer has refused for this long. */
+/**
+ * Time for which a peer must keep rejecting the OPEN before address families and 4-octet AS numbers are omitted too.
+ */
 export const REFUSING_MS = 60_000
-/** An OPEN that worked is used for new sessions for this long. */
+/** Time for which a reduced OPEN that the peer accepted is reused for new sessions. */
 export const REMEMBERED_MS = 86_400_000
-/** The longest pause before an OPEN that differs from the refused one. */
+/** Maximum backoff before sending an OPEN that differs from the rejected one. */
 const NEXT_OFFER_MS = 2000
-/** More failures of other kinds in a row end a series of refusals: the peer was away. */
+/**
+ * Maximum number of consecutive unrelated failures within a series of OPEN rejections. More than that mean that the
+ * peer was unavailable, and end the series.
+ */
 const MOST_BETWEEN = 2
 
-/** Refusals in a row. Times are those of the monotonic clock. */
+/** A series of consecutive OPEN rejections by one peer. Times are monotonic, in milliseconds. */
 type Series = Readonly<{
   sinceMs: number
-  /** The failed attempts of the session at the last refusal. */
+  /** The session's count of failed attempts at the most recent rejection. */
   attempts: number
-  /** Closed connections seem to have another cause than our OPEN, and change nothing until REFUSING_MS are over. */
+  /**
+   * True if closed connections appear unrelated to our OPEN. They then do not advance the fallback until
+   * LAST_FALLBACK_DELAY_MS has elapsed.
+   */
   waits: boolean
-  /** The last refusal has changed the offer. */
+  /** True if the most recent rejection changed the set of omitted capabilities. */
   isNew: boolean
 }>
 
+/** Per-peer state that determines which capabilities the local OPEN omits after rejections. */
 export type OpenOffer = Readonly<{
-  /** An index of STEPS. */
+  /** Current index into FALLBACK_STEPS. */
   step: number
-  /** What the peer has refused by name. */
+  /** Capabilities that the peer rejected explicitly in a NOTIFICATION. */
   named: readonly Feature[]
-  /** What the BGPPeer asks for and the peer's own OPEN has. Only the last step leaves it out. */
+  /** Capabilities that the BGPPeer requests and the peer's OPEN advertises. Only the last fallback step omits them. */
   shown: readonly Feature[]
-  /** The peer has taken an OPEN with `shown`, so these are not what it refuses. */
+  /**
+   * True if the peer has accepted an OPEN containing `advertisedByPeer`, so those are not the cause of its rejections.
+   */
   isShownTaken: boolean
-  /** When this offer first led to a session; null: it has not. */
+  /** Monotonic time at which this set of capabilities first led to a session, or null if it has not. */
   workedMs: number | null
   series: Series | null
 }>
 
+/** Initial capability fallback state, in which the OPEN omits nothing. */
 export const FULL_OFFER: OpenOffer = {
   step: 0,
   named: [],
@@ -70,7 +83,7 @@ export const FULL_OFFER: OpenOffer = {
   series: null,
 }
 
-/** The features of these capabilities, in their order. */
+/** Returns the human-readable names of the given BGP capabilities, in order. */
 export function featuresOf(capabilities: readonly Capability[]): Feature[] {
   const names: Partial<Record<string, Feature>> = FEATURES
   return capabilities.flatMap((one) => names[one.type === 'multiprotocol' ? one.family : one.type] ?? [])
@@ -87,32 +100,34 @@ export function omitsAllCapabilities(omittedIds: readonly unknown[]): boolean {
   return omittedLast.every((id) => omittedIds.includes(id))
 }
 
-/** Which of our features the offer leaves out. */
+/** Returns the local capabilities that the OPEN omits in the given fallback state. */
 export function leftOutBy({ step, named, shown }: OpenOffer, ours: readonly Feature[]): Feature[] {
-  // RFC 4760 §8: an OPEN without families means IPv4, which is of no use to a session of IPv6 alone.
+  // An OPEN without families implies IPv4 (RFC 4760 §8), which is useless for an IPv6-only session.
   const hasIpv4 = ours.includes('IPv4')
   const guessed: readonly Feature[] = STEPS[hasIpv4 ? step : Math.min(step, BASIC)] ?? []
   const isGuessed = (one: Feature) => guessed.includes(one) && (step === BARE || !shown.includes(one))
   return ours.filter((one) => isGuessed(one) || (named.includes(one) && (hasIpv4 || one !== 'IPv6')))
 }
 
-/** Whether capabilities may be the cause of this NOTIFICATION: 2/0, 2/4 and 2/7. */
+/**
+ * Returns whether a NOTIFICATION may have been caused by our capabilities: OPEN Message Error with subcode 0, 4 or 7.
+ */
 export function mayConcernCapabilities({ code, subcode }: Notification): boolean {
   const { unspecific, parameter, capability } = OPEN_SUBCODES
   return code === ERROR_CODES.open && (subcode === unspecific || subcode === parameter || subcode === capability)
 }
 
 export type RefusedOpen = Readonly<{
-  /** All features of our full OPEN. */
+  /** All capabilities of the local OPEN when nothing is omitted. */
   ours: readonly Feature[]
-  /** The peer's answer; null: it closed the connection before its own OPEN. */
+  /** The peer's NOTIFICATION, or null if it closed the connection before sending its OPEN. */
   answer: Notification | null
-  /** Failed attempts in a row, with this one. */
+  /** Number of consecutive failed attempts, including this one. */
   attempts: number
   nowMs: number
 }>
 
-/** The offer after the peer has refused this one. */
+/** Returns the next capability fallback state after the peer rejected our OPEN. */
 export function afterRefusal(offer: OpenOffer, attempt: RefusedOpen): OpenOffer {
   const { ours, attempts, nowMs } = attempt
   const between = attempts - 1 - (offer.series?.attempts ?? attempts)
@@ -135,7 +150,8 @@ function nextOffer(
   const [isClosed, isLate] = [answer === null, nowMs - series.sinceMs >= REFUSING_MS]
   if (isClosed && series.waits && !isLate) return same
   if (offer.step < BASIC) return { ...same, step: offer.step + 1 }
-  // Less has not helped. A peer that restarts, or does not know this node yet, should find the full OPEN afterwards.
+  // Omitting capabilities has not helped. If the peer only closes the connection, it may be restarting or not
+  // configured for this node yet, and should get the full OPEN afterwards.
   if (offer.step === BASIC && !isLate)
     return isClosed ? { ...offer, step: 0, series: { ...series, waits: true } } : same
   if (offer.step === BASIC && ours.includes('IPv4')) return { ...same, step: BARE }
@@ -148,8 +164,8 @@ function featuresIn(data: Uint8Array): Feature[] {
 }
 
 /**
- * The offer for another attempt, if the peer's own OPEN has features that the BGPPeer asks for and that were left out on
- * a guess. Null: there are none, or this was tried before and has not helped.
+ * Returns a fallback state that restores capabilities which were omitted speculatively, although the BGPPeer requests
+ * them and the peer's OPEN advertises them. Returns null if there are none, or if restoring them has already failed.
  */
 export function afterShowing(offer: OpenOffer, missed: readonly Feature[]): OpenOffer | null {
   const { named, shown, isShownTaken } = offer
@@ -157,23 +173,32 @@ export function afterShowing(offer: OpenOffer, missed: readonly Feature[]): Open
   return news.length === 0 ? null : { ...FULL_OFFER, named, shown: [...new Set([...shown, ...news])] }
 }
 
-/** The offer once it is known that another speaker has waited REFUSING_MS for this peer, and then had a session. */
+/**
+ * Returns a fallback state that skips the wait before an OPEN without capabilities. Used when another speaker has
+ * already waited LAST_FALLBACK_DELAY_MS for this peer and then established a session.
+ */
 export function afterVouching(offer: OpenOffer): OpenOffer {
   return { ...offer, series: offer.series && { ...offer.series, sinceMs: Number.NEGATIVE_INFINITY } }
 }
 
-/** The offer after it has led to a session. */
+/** Returns the capability fallback state after its OPEN led to an established session. */
 export function afterSuccess(offer: OpenOffer, nowMs: number): OpenOffer {
   return { ...offer, isShownTaken: offer.step < BARE, workedMs: offer.workedMs ?? nowMs, series: null }
 }
 
-/** The offer for a new connection: the full one, if a smaller one has been in use for a day. */
+/**
+ * Returns the capability fallback state for a new connection, reset to the full OPEN if a reduced one has been in use
+ * for a day.
+ */
 export function offerAt(offer: OpenOffer, nowMs: number): OpenOffer {
   const isSmaller = offer.step > 0 || offer.named.length > 0
   return isSmaller && offer.workedMs !== null && nowMs - offer.workedMs >= REMEMBERED_MS ? FULL_OFFER : offer
 }
 
-/** The longest pause after so many failed attempts, in milliseconds. It is only limited if the last one was refused. */
+/**
+ * Returns the upper limit in milliseconds for the backoff after `attempts` failures. The limit is infinite unless the
+ * last attempt was an OPEN rejection.
+ */
 export function mostPauseMs({ series }: OpenOffer, attempts: number): number {
   if (series?.attempts !== attempts) return Number.POSITIVE_INFINITY
   return series.isNew ? NEXT_OFFER_MS : MOST_RETRY_MS

@@ -6,7 +6,7 @@ import { SimClock } from '../../test/sim/clock.ts'
 import { Outlet } from './outlet.ts'
 import { Rib } from './rib.ts'
 
-/** An outlet to a socket that holds as many messages as the test says. */
+/** Creates an UpdateSender with a fake socket that accepts a configurable number of messages. */
 function scene(routes: number) {
   const clock = new SimClock()
   const rib = new Rib({ slicePrefixes: 2 })
@@ -32,14 +32,14 @@ function scene(routes: number) {
   return { clock, rib, outlet, socket, looksMs, run, isReady: () => ready > 0 }
 }
 
-test('all is sent in one go, with pauses in between', () => {
+test('UpdateSender sends all pending UPDATEs in one run and yields between them', () => {
   const { outlet, socket, run } = scene(10)
   assert.equal(outlet.isSettled, false)
   assert.equal(run(), 15)
   assert.deepEqual([socket.sent, outlet.isSettled, run()], [10, true, 0])
 })
 
-test('a socket that has enough is looked at more and more seldom, and given more when half of it is gone', async () => {
+test('UpdateSender polls a full socket with backoff and resumes below the low-water mark', async () => {
   const { clock, outlet, socket, looksMs, run, isReady } = scene(10)
   socket.room = 4
   socket.waitingBytes = 65_536
@@ -59,7 +59,7 @@ test('a socket that has enough is looked at more and more seldom, and given more
   assert.deepEqual([socket.sent, outlet.isSettled], [10, true])
 })
 
-test('what changes while the socket has enough goes out afterwards, in the order of rounds', async () => {
+test('UpdateSender sends changes made under backpressure in the following round', async () => {
   const { rib, outlet, socket, run, clock } = scene(3)
   socket.room = 1
   run()
@@ -70,7 +70,7 @@ test('what changes while the socket has enough goes out afterwards, in the order
   assert.deepEqual([socket.sent, outlet.isSettled], [4, true])
 })
 
-test('whoever waits for it learns that all is sent, or that the session is over', async () => {
+test('UpdateSender.waitForFlush resolves when everything is sent or the session ends', async () => {
   for (const isOver of [false, true]) {
     const { outlet, socket, run, clock } = scene(3)
     socket.room = 1
@@ -88,7 +88,7 @@ test('whoever waits for it learns that all is sent, or that the session is over'
   }
 })
 
-test('a session that ends while it is being sent to gets no more', () => {
+test('UpdateSender stops sending when the session ends in the middle of a run', () => {
   const { rib, outlet, socket, run } = scene(5)
   socket.room = 2
   const first = outlet.run()

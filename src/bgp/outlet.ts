@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Sends the UPDATEs of one established session from the Rib to its socket, no faster than the peer reads. */
+/** Sends the UPDATEs of one established BGP session from the RIB to its socket, with backpressure from the peer. */
 import type { Clock, Timer } from '../lib/clock.ts'
 import type { Rib } from './rib.ts'
 
@@ -7,16 +7,16 @@ export type OutletOptions = Readonly<{
   rib: Rib
   peer: string
   clock: Clock
-  /** Sends one whole message. False: the send buffer is full. */
+  /** Sends one complete message. Returns false if the send buffer is full. */
   send(bytes: Uint8Array): boolean
   waitingBytes(): number
-  /** The send buffer has room again: the caller has to call `run`. */
+  /** Called when the send buffer has drained. The owner must then call `run`. */
   onReady(): void
 }>
 
-/** Sending goes on below this size: half of a socket's high-water mark. */
+/** Send buffer size below which sending resumes: half of a socket's high-water mark. */
 const LITTLE_BYTES = 32 * 1024
-/** The time between two checks of the send buffer. It doubles up to the maximum while the peer does not read. */
+/** Initial interval for polling the send buffer. It doubles up to the maximum while the peer is not reading. */
 const FIRST_LOOK_MS = 5
 const MOST_LOOK_MS = 50
 
@@ -31,19 +31,19 @@ export class Outlet {
     this.#options = options
   }
 
-  /** Everything was handed to the socket, or the session is over. */
+  /** True if all pending UPDATEs have been written to the socket, or the session has ended. */
   get isSettled(): boolean {
     const { rib, peer } = this.#options
     return this.#isClosed || (this.#round === null && !rib.isPending(peer))
   }
 
-  /** Resolves once everything was handed to the socket, or the session is over. */
+  /** Waits until all pending UPDATEs have been written to the socket, or the session has ended. */
   settled(): Promise<void> {
     if (this.isSettled) return Promise.resolve()
     return new Promise((resolve) => this.#onSettled.push(resolve))
   }
 
-  /** Sends all pending messages, and yields after each one. Ends early if the peer reads too slowly. */
+  /** Sends all pending UPDATEs, yielding after each one. Stops early if the send buffer fills up. */
   *run(): Generator<void> {
     const { send } = this.#options
     while (!this.#isClosed && this.#look === null) {
@@ -56,7 +56,7 @@ export class Outlet {
     }
   }
 
-  /** The session is over. */
+  /** Stops sending because the session has ended, and releases callers of `waitForFlush`. */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -73,7 +73,7 @@ export class Outlet {
   }
 
   #wait(ms: number): void {
-    if (this.#isClosed) return // sending may have ended the session
+    if (this.#isClosed) return // Sending may have ended the session.
     this.#look = this.#options.clock.after(ms, () => {
       this.#look = null
       if (this.#options.waitingBytes() < LITTLE_BYTES) this.#options.onReady()

@@ -16,14 +16,14 @@ function outgoing(family: AddressFamily, path: Partial<Path> = {}, egress: Egres
   return typeof found === 'string' ? assert.fail(found) : found
 }
 
-/** The `at`-th address of 10.0.0.0/8, or of 2001:db8::/32, as a prefix. */
+/** Returns the host prefix at index `at` within 10.0.0.0/8 or 2001:db8::/32. */
 function nth(family: AddressFamily, at: number): Cidr {
   return family === 'ipv4'
     ? { family, first: 0x0a00_0000n + BigInt(at), prefixBits: 32 }
     : { family, first: (0x2001_0db8n << 96n) + BigInt(at), prefixBits: 128 }
 }
 
-test('a batch says what is new, then what goes, then that this was all', () => {
+test('UpdateBatch packs announcements first, then withdrawals, then End-of-RIB', () => {
   const batch = new Batch()
   batch.end('ipv4')
   batch.withdraw(cidr('192.0.2.0/24'))
@@ -34,11 +34,11 @@ test('a batch says what is new, then what goes, then that this was all', () => {
   assert.deepEqual(peer.log, ['+198.51.100.0/24', '-192.0.2.0/24', '-2001:db8::/64', 'end ipv4'])
 })
 
-test('an empty batch is no message', () => {
+test('UpdateBatch produces no messages when empty', () => {
   assert.deepEqual([...new Batch().pack(BOTH)], [])
 })
 
-test('what says the same shares messages, whichever object says it', () => {
+test('UpdateBatch packs prefixes with equal attributes together even if the objects differ', () => {
   const batch = new Batch()
   for (let at = 0; at < 300; at++) batch.announce(nth('ipv4', at), outgoing('ipv4', { med: at % 3 }))
   const peer = new SamplePeer()
@@ -46,7 +46,10 @@ test('what says the same shares messages, whichever object says it', () => {
   assert.deepEqual([peer.messages, peer.table.size], [3, 300])
 })
 
-/** Besides its header, a message has ORIGIN, an AS_PATH of one AS, and NEXT_HOP or MP_REACH_NLRI with one next hop. */
+/**
+ * Returns the minimum number of UPDATEs for the prefixes. Each message has a header, ORIGIN, an AS_PATH with one AS,
+ * and NEXT_HOP or MP_REACH_NLRI with one next hop.
+ */
 function fewestMessages(family: AddressFamily, prefixes: number, maxBytes: number): number {
   const room = maxBytes - 23 - 4 - 9 - (family === 'ipv4' ? 7 : 4 + 5 + 16)
   return Math.ceil(prefixes / Math.floor(room / (family === 'ipv4' ? 5 : 17)))
@@ -59,7 +62,7 @@ const SIZES: [string, AddressFamily, number][] = [
   ['IPv6, 65,535 octets', 'ipv6', 65_535],
 ]
 for (const [name, family, maxBytes] of SIZES) {
-  test(`messages are filled, and not over the limit: ${name}`, () => {
+  test(`UpdateBatch fills messages up to the size limit: ${name}`, () => {
     const dialect = { ...BOTH, maxBytes }
     const said = outgoing(family, {}, { ...EGRESS, dialect })
     const [come, go] = [new Batch(), new Batch()]
@@ -78,7 +81,7 @@ for (const [name, family, maxBytes] of SIZES) {
   })
 }
 
-test('100,000 prefixes with 10 attribute sets: few bytes, in time, with pauses', () => {
+test('Rib packs 100,000 prefixes with 10 attribute sets compactly, within the CPU budget, and yields meanwhile', () => {
   const rib = new Rib()
   for (let at = 0; at < MANY; at++) {
     const route = { ...routeTo('0.0.0.0/0', { communities: [at % SETS] }), prefix: nth('ipv4', at) }
@@ -93,11 +96,12 @@ test('100,000 prefixes with 10 attribute sets: few bytes, in time, with pauses',
     if (bytes) messages.push(bytes)
   }
   const { user, system } = process.cpuUsage(started)
-  // About 100 ms on an idle core. Processor time excludes other processes; a quadratic algorithm takes far longer.
-  assert.ok(user + system < 2_000_000, `took ${(user + system) / 1000} ms of processor time`)
-  assert.ok(steps > MANY / 256, 'looking at prefixes pauses')
+  // This takes about 100 ms on an idle core. CPU time excludes other processes, and a quadratic algorithm would take
+  // far longer.
+  assert.ok(user + system < 2_000_000, `took ${(user + system) / 1000} ms of CPU time`)
+  assert.ok(steps > MANY / 256, 'scanning the prefixes must yield regularly')
   const bytes = messages.reduce((sum, { length }) => sum + length, 0)
-  assert.ok(bytes <= MANY * 5 * 1.2, `${bytes} bytes for ${MANY * 5} of prefixes`)
+  assert.ok(bytes <= MANY * 5 * 1.2, `sent ${bytes} bytes for ${MANY * 5} bytes of prefixes`)
   const peer = new SamplePeer()
   for (const message of messages) peer.apply(message)
   assert.deepEqual([peer.table.size, peer.needless.length], [MANY, 0])

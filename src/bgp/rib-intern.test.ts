@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Interned } from './rib-intern.ts'
 
-test('the first of equal values is kept until its last use ends', () => {
+test('RefCountedInterner keeps the first of equal values until its last reference is released', () => {
   const interned = new Interned<{ key: string; from: number }>()
   const first = { key: 'a', from: 1 }
   assert.equal(interned.take(first), first)
@@ -17,7 +17,7 @@ test('the first of equal values is kept until its last use ends', () => {
   assert.equal(interned.take({ key: 'a', from: 5 }).from, 5)
 })
 
-test('a value that is kept is not made again, and its use counts', () => {
+test('RefCountedInterner.internByKey reuses an existing value and counts the reference', () => {
   const interned = new Interned<{ key: string; from: number }>()
   const made: string[] = []
   const make = (key: string) => {
@@ -35,7 +35,7 @@ test('a value that is kept is not made again, and its use counts', () => {
   assert.equal(interned.use('a', make).from, 3)
 })
 
-test('nothing is released that is not kept', () => {
+test('RefCountedInterner throws when releasing a value that is not interned', () => {
   const interned = new Interned<{ key: string }>()
   assert.throws(() => interned.release({ key: 'a' }), assert.AssertionError)
 })

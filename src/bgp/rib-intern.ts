@@ -1,16 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Keeps equal values only once: thousands of routes share a few. Uses are counted, and unused values dropped. */
+/**
+ * Interns values by key with reference counting, because thousands of routes share a few attribute sets. Unreferenced
+ * values are dropped.
+ */
 import assert from 'node:assert/strict'
 
 export class Interned<T extends Readonly<{ key: string }>> {
   readonly #kept = new Map<string, { readonly value: T; uses: number }>()
 
-  /** Adds a use of the value with this key and returns the kept one. If there is none, `value` is kept. */
+  /** Adds a reference to the interned value with the same key and returns it. Interns `value` if there is none. */
   take(value: T): T {
     return this.use(value.key, () => value)
   }
 
-  /** Adds a use of the value with this key and returns it. If there is none, `make` creates it. */
+  /** Adds a reference to the interned value with the given key and returns it. Calls `create` if there is none. */
   use(key: string, make: (key: string) => T): T {
     const kept = this.#kept.get(key) ?? { value: make(key), uses: 0 }
     this.#kept.set(key, kept)
@@ -18,7 +21,7 @@ export class Interned<T extends Readonly<{ key: string }>> {
     return kept.value
   }
 
-  /** Removes a use. After the last one the value is dropped. */
+  /** Removes one reference to an interned value, and drops the value after the last one. */
   release({ key }: T): void {
     const kept = this.#kept.get(key)
     assert(kept, 'only what was taken can be released')

@@ -1,28 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The names of peers in the Rib. A renamed BGPPeer keeps its former name there, so that no route is withdrawn while the
- * Services are planned again one by one.
+ * Maps BGPPeer names to their keys in the RIB. A renamed BGPPeer keeps its former name as its key, so that no route is
+ * withdrawn while the Services are replanned one by one.
  */
 import type { PeerRoute } from './rib-offers.ts'
 
 export class RibKeys {
-  /** By BGPPeer. One without an entry has its own name as key, unless a renamed BGPPeer still uses that name. */
+  /**
+   * RIB keys by BGPPeer name. A BGPPeer without an entry uses its name as the key, unless a renamed BGPPeer still holds
+   * that key.
+   */
   readonly #renamed = new Map<string, string>()
 
-  /** The key of a BGPPeer, or of one of its sessions. */
+  /** Returns the RIB key for a BGPPeer name or session name. */
   of(session: string): string {
     if (this.#renamed.size === 0) return session
     const name = bgpPeerOf(session)
     let key = this.#renamed.get(name)
     if (key === undefined) {
       const used = new Set(this.#renamed.values())
-      for (key = name; used.has(key); ) key += '~' // no object has this character in its name
+      for (key = name; used.has(key); ) key += '~' // Kubernetes object names cannot contain this character.
       this.#renamed.set(name, key)
     }
     return key + session.slice(name.length)
   }
 
-  /** The same routes, for the keys of their peers. */
+  /** Returns the routes with each peer name replaced by its RIB key. */
   routes(routes: readonly PeerRoute[]): readonly PeerRoute[] {
     return this.#renamed.size === 0 ? routes : routes.map(({ peer, route }) => ({ peer: this.of(peer), route }))
   }
@@ -32,7 +35,7 @@ export class RibKeys {
     this.#renamed.delete(from)
   }
 
-  /** Forgets all BGPPeers but those of these sessions, and those that need no entry. */
+  /** Removes the entries of BGPPeers that have none of the given sessions, and entries whose key equals the name. */
   keep(sessions: Iterable<string>): void {
     const names = new Set(Array.from(sessions, bgpPeerOf))
     for (const [name, key] of this.#renamed) if (name === key || !names.has(name)) this.#renamed.delete(name)

@@ -1,22 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The routes that Services offer, by prefix. Most Services offer the same path to the same peers: the path is kept
- * once, and each prefix is one small object.
+ * Stores the BGP routes that Services originate, by prefix. Most Services advertise the same path to the same peers, so
+ * paths are interned and each prefix costs one small object.
  */
 import type { Cidr } from '../lib/prefix.ts'
 import { Interned } from './rib-intern.ts'
 import { type Path, pathKey, type Route, routesEqual, unitePaths } from './route.ts'
 
-/** A route, and the name of the peer that it is sent to. */
+/** A BGP route and the name of the peer to which it is advertised. */
 export type PeerRoute = Readonly<{ peer: string; route: Route }>
 
-/** A path, and the peers that it is offered to. */
+/** A set of path attributes and the peers to which it is advertised. */
 type Offer = Readonly<{ key: string; peers: ReadonlySet<string>; path: Path }>
 
-/** A prefix. It is kept as long as a Service offers it or a peer has it. */
+/**
+ * A locally originated prefix with its reference-counted paths. It is kept while a Service originates it or it is
+ * advertised to a peer.
+ */
 export type OfferedPrefix = Readonly<{ key: string; prefix: Cidr; offers: { readonly offer: Offer; uses: number }[] }>
 
-/** One offer of a Service, for one prefix. */
+/** The path that one Service contributes to one prefix. */
 export type Contribution = Readonly<{ entry: OfferedPrefix; offer: Offer }>
 
 export class Offers {
@@ -24,7 +27,10 @@ export class Offers {
   readonly #entries = new Map<string, OfferedPrefix>()
   readonly #offers = new Interned<Offer>()
 
-  /** Replaces what a Service offers. Returns the old and the new contributions, or none if they are equal. */
+  /**
+   * Replaces the routes that a Service originates. Returns its old and new contributions, or an empty list if nothing
+   * changed.
+   */
   set(service: string, routes: readonly PeerRoute[]): readonly Contribution[] {
     const before = this.#services.get(service) ?? []
     const after = this.#contributions(routes)
@@ -38,7 +44,7 @@ export class Offers {
     return sameContributions(before, after) ? [] : [...before, ...after]
   }
 
-  /** All prefixes. The iteration may include prefixes that are added during it. */
+  /** Returns all originated prefixes. The iterator may include prefixes that are added during iteration. */
   entries(): Iterable<OfferedPrefix> {
     return this.#entries.values()
   }
@@ -47,14 +53,15 @@ export class Offers {
     return this.#entries.size
   }
 
-  /** Whether any Service offers a route. */
+  /** True if any Service originates a route. */
   get hasOffers(): boolean {
     return this.#services.size > 0
   }
 
-  /** Drops a prefix that no Service offers and no peer has. */
+  /** Removes a prefix that no Service originates and that is not advertised to any peer. */
   forget(entry: OfferedPrefix): void {
-    if (this.#entries.get(entry.key) === entry) this.#entries.delete(entry.key) // a new entry may have replaced it
+    // A new entry may have replaced this one.
+    if (this.#entries.get(entry.key) === entry) this.#entries.delete(entry.key)
   }
 
   #contributions(routes: readonly PeerRoute[]): readonly Contribution[] {
@@ -73,12 +80,12 @@ export class Offers {
   }
 }
 
-/** Equal routes, and the peers that they are sent to. `prefix` and `path` are keys. */
+/** Equal routes and the peers to which they are advertised. `prefix` and `path` are string keys. */
 type Group = Readonly<{ index: number; route: Route; prefix: string; path: string; peers: string[] }>
 
 /**
- * Groups equal routes. A Service usually sends the same routes to every peer in the same order, so the group after the
- * last match is compared first, which avoids building keys.
+ * Groups equal routes across peers. A Service usually sends the same routes to every peer in the same order, so the
+ * group after the previous match is tried first, which avoids building keys.
  */
 function grouped(routes: readonly PeerRoute[]): readonly Group[] {
   const groups: Group[] = []
@@ -101,7 +108,7 @@ function grouped(routes: readonly PeerRoute[]): readonly Group[] {
   return groups
 }
 
-/** The path that this peer is sent for the prefix, merged from all Services; null: none. */
+/** Returns the path to advertise to a peer for a prefix, merged from all Services, or null if there is none. */
 export function pathFor({ offers }: OfferedPrefix, peer: string): Path | null {
   const [first, second] = offers
   if (first && !second) return first.offer.peers.has(peer) ? first.offer.path : null
@@ -115,7 +122,10 @@ function offerOf(key: string, peers: readonly string[], route: Route): Offer {
   return { key, peers: new Set(peers), path: { localPref, communities, largeCommunities, med, prepend } }
 }
 
-/** The linear search is short: a prefix has one offer per different advertisement, not per Service. */
+/**
+ * Adjusts the reference count of a path on its prefix. A linear search suffices, because a prefix has one path per
+ * distinct advertisement rather than per Service.
+ */
 function count({ entry: { offers }, offer }: Contribution, by: 1 | -1): void {
   const at = offers.findIndex((one) => one.offer === offer)
   const known = offers[at]

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The routes that one established session has sent (Adj-RIB-Out, RFC 4271 §3.2), and the prefixes that it still has to
- * check. A route counts as sent once it was handed out: it is sent in that order, or the session ends.
+ * Implements the Adj-RIB-Out of one established BGP session (RFC 4271 §3.2): the advertised routes, and the prefixes
+ * that still need to be re-evaluated. A route is recorded as advertised as soon as its change is returned, because
+ * changes are either sent in order or the session ends.
  */
 import { attributesFor, type Egress, type HeldBack, type Outgoing } from './attributes.ts'
 import type { AddressFamily } from './codec/message.ts'
@@ -9,12 +10,15 @@ import { Interned } from './rib-intern.ts'
 import type { OfferedPrefix } from './rib-offers.ts'
 import type { Path } from './route.ts'
 
-/** The prefixes that a round checks: all or some. Those of `refreshed` families are sent even if unchanged. */
+/**
+ * Prefixes to evaluate in one round of UPDATEs: all of them, or only the `dirty` ones. Prefixes of `refreshed` families
+ * are sent even if unchanged.
+ */
 export type Round = Readonly<{ all: boolean; some: ReadonlySet<OfferedPrefix>; refreshed: ReadonlySet<AddressFamily> }>
 
 export class AdjRibOut {
   #egress: Egress
-  /** The attributes for each path, as long as the path exists. */
+  /** Cache of the outbound attributes for each path. An entry lasts as long as its path. */
   #outgoing = newCache()
   readonly #sent = new Map<OfferedPrefix, Outgoing>()
   readonly #kept = new Interned<Outgoing>()
@@ -32,21 +36,21 @@ export class AdjRibOut {
     return this.#egress
   }
 
-  /** The session has other addresses, or drains: all its routes may have changed. */
+  /** Replaces the egress context after a change of next hops or drain state, and marks all prefixes dirty. */
   change(egress: Egress): void {
     this.#egress = egress
     this.#outgoing = newCache()
     this.#all = true
   }
 
-  /** The peer asks for all routes of a family again (RFC 2918 §4). */
+  /** Schedules all routes of a family to be advertised again after a ROUTE-REFRESH (RFC 2918 §4). */
   refresh(family: AddressFamily): void {
     if (!this.#egress.dialect.families.has(family)) return
     this.#refreshed.add(family)
     this.#all = true
   }
 
-  /** The offers for this prefix have changed. */
+  /** Marks a prefix for re-evaluation because its originated paths have changed. */
   touch(entry: OfferedPrefix): void {
     this.#some.add(entry)
   }
@@ -63,7 +67,7 @@ export class AdjRibOut {
     return this.#endOfRibOwed.size > 0
   }
 
-  /** Returns the prefixes to check now. Later changes belong to the next round. */
+  /** Returns the prefixes to evaluate now and clears the dirty set. Later changes belong to the next round. */
   begin(): Round {
     const round = { all: this.#all, some: this.#some, refreshed: this.#refreshed }
     this.#all = false
@@ -72,14 +76,14 @@ export class AdjRibOut {
     return round
   }
 
-  /** Returns the families whose End-of-RIB is still to be sent, and counts it as sent. */
+  /** Returns the families whose End-of-RIB marker is pending, and records it as sent. */
   takeEndOfRib(): AddressFamily[] {
     const owed = [...this.#endOfRibOwed]
     this.#endOfRibOwed.clear()
     return owed
   }
 
-  /** The attributes that are sent for the path, or why it is not sent. */
+  /** Returns the attributes to advertise for a path, or the reason why it is suppressed. The result is cached. */
   outgoingFor(path: Path, family: AddressFamily): Outgoing | HeldBack {
     const known = this.#outgoing[family].get(path)
     if (known !== undefined) return known
@@ -88,7 +92,10 @@ export class AdjRibOut {
     return outgoing
   }
 
-  /** Updates what the peer has for a prefix. Returns the change to send; null: the peer has it already. */
+  /**
+   * Updates the Adj-RIB-Out entry for a prefix. Returns the attributes to announce, `withdraw`, or null if the peer is
+   * already up to date.
+   */
   tell(entry: OfferedPrefix, path: Path | null, refreshed: ReadonlySet<AddressFamily>): Outgoing | 'withdraw' | null {
     const { family } = entry.prefix
     const before = this.#sent.get(entry)
@@ -108,7 +115,7 @@ export class AdjRibOut {
     return this.#kept.size
   }
 
-  /** The routes that the peer has, by prefix. */
+  /** Routes currently advertised to the peer, by prefix. */
   get sent(): ReadonlyMap<OfferedPrefix, Outgoing> {
     return this.#sent
   }

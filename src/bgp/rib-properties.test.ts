@@ -13,7 +13,7 @@ import { type Route, uniteRoutes } from './route.ts'
 const PEERS = ['p', 'q']
 const PREFIXES = ['192.0.2.1/32', '192.0.2.0/24', '2001:db8::1/128', '2001:db8::/64'].map(cidr)
 
-/** The expected state, kept without the RIB: all offered routes, and what each session has sent to its peer. */
+/** Reference model kept independently of the RIB: all originated routes, and what each session has sent to its peer. */
 type World = {
   readonly rib: Rib
   readonly services: Map<string, readonly PeerRoute[]>
@@ -87,7 +87,7 @@ const drain = fc.tuple(aPeer, fc.boolean()).map(
       if (session) session.egress = { ...session.egress, draining }
     },
 )
-/** Sends a part of the pending messages. Other commands may run before the rest is sent. */
+/** Command that sends some of the pending messages. Other commands may run before the rest is sent. */
 const tell = fc.tuple(aPeer, fc.integer({ min: 1, max: 6 })).map(
   ([name, steps]): Command =>
     (world) => {
@@ -101,7 +101,7 @@ const plan = fc.constant<Command>((world) => {
   world.planned = true
 })
 
-/** Takes one message or pause; false: the peer is up to date. */
+/** Advances a session by one message or yield. Returns false if the peer is up to date. */
 function advance(rib: Rib, name: string, session: Session): boolean {
   if (!session.running && !rib.isPending(name)) return false
   session.running ??= rib.updates(name)
@@ -138,7 +138,7 @@ const commands = fc.oneof(
   { weight: 1, arbitrary: plan },
 )
 
-test('property: whatever happens, every peer ends with what all Services together say, and hears nothing twice', () => {
+test('Rib converges every peer on the merged routes of all Services without redundant UPDATEs, for any command sequence', () => {
   fc.assert(
     fc.property(fc.array(commands, { maxLength: 40 }), (history) => {
       const world: World = {

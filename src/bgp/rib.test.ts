@@ -13,7 +13,7 @@ const B = '198.51.100.2/32'
 const NET = '198.51.100.0/24'
 const SIX = '2001:db8:1::1/128'
 
-/** The same routes for each peer. */
+/** Returns a copy of each route for each of the peers. */
 function to(peers: readonly string[], ...routes: readonly Route[]): PeerRoute[] {
   return peers.flatMap((peer) => routes.map((route) => ({ peer, route: structuredClone(route) })))
 }
@@ -26,74 +26,78 @@ const set =
 const tell: Step = (rib, peer) => void bringUpToDate(rib, 'p', peer)
 
 const STORIES: [string, readonly Step[], readonly string[]][] = [
-  ['a route is announced', [set('s', routeTo(A)), tell], [`+${A}`]],
-  ['the same again is not', [set('s', routeTo(A)), tell, set('s', routeTo(A)), tell], [`+${A}`]],
+  ['announces a new route', [set('s', routeTo(A)), tell], [`+${A}`]],
+  ['does not re-announce an unchanged route', [set('s', routeTo(A)), tell, set('s', routeTo(A)), tell], [`+${A}`]],
   [
-    'another attribute is announced, without a withdrawal',
+    'announces an attribute change without a withdrawal',
     [set('s', routeTo(A)), tell, set('s', routeTo(A, { med: 1 })), tell],
     [`+${A}`, `+${A}`],
   ],
   [
-    'a preference that external peers are not told changes nothing',
+    'sends no UPDATE to an eBGP peer when only LOCAL_PREF changes',
     [set('s', routeTo(A)), tell, set('s', routeTo(A, { localPref: 7 })), tell],
     [`+${A}`],
   ],
-  ['what goes is withdrawn', [set('s', routeTo(A)), tell, set('s'), tell], [`+${A}`, `-${A}`]],
-  ['what goes before it was told was never there', [set('s', routeTo(A)), set('s'), tell], []],
+  ['withdraws a removed route', [set('s', routeTo(A)), tell, set('s'), tell], [`+${A}`, `-${A}`]],
+  ['sends nothing for a route that is removed before it was advertised', [set('s', routeTo(A)), set('s'), tell], []],
   [
-    'there and back is nothing',
+    'sends nothing for a change that is reverted before the next flush',
     [set('s', routeTo(A)), tell, set('s'), set('s', routeTo(A, { med: 1 })), set('s', routeTo(A)), tell],
     [`+${A}`],
   ],
-  ['gone and back, by another Service', [set('s', routeTo(A)), tell, set('s'), set('t', routeTo(A)), tell], [`+${A}`]],
   [
-    'a prefix stays until its last Service goes',
+    'sends nothing when a route moves to another Service',
+    [set('s', routeTo(A)), tell, set('s'), set('t', routeTo(A)), tell],
+    [`+${A}`],
+  ],
+  [
+    'keeps a prefix until its last Service is removed',
     [set('s', routeTo(A)), set('t', routeTo(A)), tell, set('s'), tell, set('t'), tell],
     [`+${A}`, `-${A}`],
   ],
   [
-    'a second Service that says more',
+    're-announces a prefix when a second Service adds and removes a community',
     [set('s', routeTo(A)), tell, set('t', routeTo(A, { communities: [1] })), tell, set('t'), tell],
     [`+${A}`, `+${A}`, `+${A}`],
   ],
   [
-    'an aggregate is there before its parts go',
+    'announces an aggregate before withdrawing its more specific routes',
     [set('s', routeTo(A), routeTo(B)), tell, set('s', routeTo(NET)), tell],
     [`+${A}`, `+${B}`, `+${NET}`, `-${A}`, `-${B}`],
   ],
   [
-    'a new session hears everything again',
+    'advertises all routes again on a new session',
     [set('s', routeTo(A)), tell, (rib) => rib.establish('p', EGRESS), tell],
     [`+${A}`, `+${A}`],
   ],
   [
-    'a new session does not hear of what went meanwhile',
+    'does not send a new session the withdrawals made while it was down',
     [set('s', routeTo(A)), tell, (rib) => rib.close('p'), set('s'), (rib) => rib.establish('p', EGRESS), tell],
     [`+${A}`],
   ],
   [
-    'a family is told again when the peer asks',
+    're-advertises one family on ROUTE-REFRESH',
     [set('s', routeTo(A), routeTo(SIX)), tell, (rib) => rib.refresh('p', 'ipv6'), tell, tell],
     [`+${A}`, `+${SIX}`, `+${SIX}`],
   ],
   [
-    'what went since the peer asked is withdrawn',
+    'withdraws a route that was removed after a ROUTE-REFRESH',
     [set('s', routeTo(A), routeTo(B)), tell, (rib) => rib.refresh('p', 'ipv4'), set('s', routeTo(B)), tell],
     [`+${A}`, `+${B}`, `+${B}`, `-${A}`],
   ],
   [
-    'End-of-RIB waits for the plan, and comes once',
+    'sends End-of-RIB once, after all Services are planned',
     [set('s', routeTo(A)), tell, (rib) => rib.setPlanned(), tell, set('s'), tell],
     [`+${A}`, 'end ipv4', 'end ipv6', `-${A}`],
   ],
   [
-    'End-of-RIB comes after the routes, to each session',
+    'sends End-of-RIB after the routes on every session',
     [(rib) => rib.setPlanned(), set('s', routeTo(A)), tell, (rib) => rib.establish('p', EGRESS), tell],
     [`+${A}`, 'end ipv4', 'end ipv6', `+${A}`, 'end ipv4', 'end ipv6'],
   ],
-  ['End-of-RIB is said although there is nothing', [(rib) => rib.setPlanned(), tell], ['end ipv4', 'end ipv6']],
+  ['sends End-of-RIB even if there are no routes', [(rib) => rib.setPlanned(), tell], ['end ipv4', 'end ipv6']],
   [
-    'a drain tells everything once more, and so does its end',
+    're-announces all routes when draining starts and when it stops',
     [
       set('s', routeTo(A)),
       tell,
@@ -105,7 +109,7 @@ const STORIES: [string, readonly Step[], readonly string[]][] = [
     [`+${A}`, `+${A}`, `+${A}`],
   ],
   [
-    'another own address concerns its family only',
+    're-announces only the affected family when a next hop changes',
     [
       set('s', routeTo(A), routeTo(SIX)),
       tell,
@@ -115,13 +119,13 @@ const STORIES: [string, readonly Step[], readonly string[]][] = [
     [`+${A}`, `+${SIX}`, `+${SIX}`],
   ],
   [
-    'a lost own address withdraws its family',
+    'withdraws a family when its next hop address is lost',
     [set('s', routeTo(A), routeTo(SIX)), tell, (rib) => rib.change('p', { own: { ...EGRESS.own, ipv6: null } }), tell],
     [`+${A}`, `+${SIX}`, `-${SIX}`],
   ],
 ]
 for (const [name, steps, log] of STORIES) {
-  test(`rib: ${name}`, () => {
+  test(`Rib ${name}`, () => {
     const rib = new Rib()
     const peer = new SamplePeer()
     rib.establish('p', EGRESS)
@@ -131,7 +135,7 @@ for (const [name, steps, log] of STORIES) {
   })
 }
 
-test('rib: several Services on a prefix are one route', () => {
+test('Rib merges the routes of several Services for one prefix', () => {
   const rib = new Rib()
   const peer = new SamplePeer()
   rib.establish('p', EGRESS)
@@ -146,7 +150,7 @@ test('rib: several Services on a prefix are one route', () => {
   })
 })
 
-test('rib: each peer is told its own routes', () => {
+test('Rib advertises to each peer only the routes intended for it', () => {
   const rib = new Rib()
   const [p, q] = [new SamplePeer(), new SamplePeer()]
   rib.establish('p', EGRESS)
@@ -160,7 +164,7 @@ test('rib: each peer is told its own routes', () => {
   assert.deepEqual([p.log.length, q.log.slice(2)], [1, [`-${A}`, `-${B}`]])
 })
 
-test('rib: it does not matter in which order peers and routes are named', () => {
+test('Rib produces the same tables regardless of the order of peers and routes', () => {
   const [a, b, six] = [routeTo(A), routeTo(B, { med: 7 }), routeTo(SIX)]
   const orders = [
     [...to(['p'], a, b, six), ...to(['q'], a, b, six), ...to(['r'], a, b, six)],
@@ -182,7 +186,7 @@ test('rib: it does not matter in which order peers and routes are named', () => 
   assert.deepEqual(tables[2], tables[0])
 })
 
-test('rib: what is held back, and why', () => {
+test('Rib lists suppressed routes with their reasons', () => {
   const rib = new Rib()
   const large = Array.from({ length: 400 }, (_, at) => `1:1:${at}`)
   rib.set('s', to(['p'], routeTo(A), routeTo(SIX), routeTo(B, { largeCommunities: large })))
@@ -198,7 +202,7 @@ test('rib: what is held back, and why', () => {
   assert.equal(rib.isPending('p'), false)
 })
 
-test('rib: what was sent, with its attributes', () => {
+test('Rib lists advertised routes with their attributes and counts', () => {
   const rib = new Rib()
   rib.establish('p', EGRESS)
   rib.set('s', to(['p'], routeTo(A, { med: 9 })))
@@ -215,7 +219,7 @@ test('rib: what was sent, with its attributes', () => {
   assert.deepEqual(rib.counts('q'), { sent: 0, pending: 0, attributeSets: 0 })
 })
 
-test('rib: a session that ends in the middle of its UPDATEs ends them, and the next one hears all', () => {
+test('Rib stops a round of UPDATEs when its session ends, and sends all routes on the next session', () => {
   const rib = new Rib({ slicePrefixes: 1 })
   rib.establish('p', EGRESS)
   rib.set('s', to(['p'], routeTo(A), routeTo(B)))
@@ -235,7 +239,7 @@ test('rib: a session that ends in the middle of its UPDATEs ends them, and the n
   assert.deepEqual([...rib.updates('p')], [])
 })
 
-test('rib: what comes back while its withdrawal is on the way is there in the end', () => {
+test('Rib ends up advertising a route that is re-added while its withdrawal is in progress', () => {
   const rib = new Rib({ slicePrefixes: 1 })
   const peer = new SamplePeer()
   rib.establish('p', EGRESS)
@@ -243,7 +247,7 @@ test('rib: what comes back while its withdrawal is on the way is there in the en
   rib.set('t', to(['p'], routeTo(B)))
   bringUpToDate(rib, 'p', peer)
   rib.set('s', [])
-  rib.change('p', { draining: true }) // as after a refresh, all prefixes are checked, including new ones
+  rib.change('p', { draining: true }) // As after a refresh, all prefixes are scanned, including new ones.
   const round = rib.updates('p')
   assert.deepEqual(round.next(), { done: false, value: null })
   rib.set('s', to(['p'], routeTo(A)))
@@ -254,10 +258,10 @@ test('rib: what comes back while its withdrawal is on the way is there in the en
   bringUpToDate(rib, 'p', peer)
   assert.equal(rib.counts('p').sent, 1)
   rib.change('p', { draining: false })
-  assert.equal(rib.counts('p').pending, 1, 'forgotten once nobody looks')
+  assert.equal(rib.counts('p').pending, 1, 'the prefix must be removed once no scan is running')
 })
 
-test('rib: two rounds for one session would mix', () => {
+test('Rib rejects two concurrent rounds of UPDATEs for one session', () => {
   const rib = new Rib({ slicePrefixes: 1 })
   rib.establish('p', EGRESS)
   rib.set('s', to(['p'], routeTo(A)))
@@ -267,7 +271,7 @@ test('rib: two rounds for one session would mix', () => {
 
 const prefix = (at: number) => `10.0.${at >> 8}.${at & 255}/32`
 const FOUR = ['p', 'q', 'r', 's']
-test('rib: of 2,000 Services one that changes is one prefix to look at, and attributes are kept once', () => {
+test('Rib evaluates one prefix when one of 2,000 Services changes, and interns attributes', () => {
   const rib = new Rib({ slicePrefixes: 1 })
   const peers = new Map(FOUR.map((name) => [name, new SamplePeer()]))
   for (const name of FOUR) rib.establish(name, EGRESS)
@@ -283,7 +287,7 @@ test('rib: of 2,000 Services one that changes is one prefix to look at, and attr
   }
 })
 
-test('rib: prefixes that nobody offers and nobody was told are forgotten', () => {
+test('Rib removes prefixes that are neither originated nor advertised', () => {
   const rib = new Rib()
   rib.set('s', to(['p'], routeTo(A), routeTo(B)))
   rib.establish('p', EGRESS)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The routes that each peer should have, and those that it was sent (RFC 4271 §3.2). Services set all routes that they
- * want announced, and sessions fetch the difference. A prefix that several Services offer is one route with the merged
- * attributes of all.
+ * Implements the outbound BGP routing information base (RFC 4271 §3.2): the desired and the advertised routes of each
+ * peer. Services set all routes that they originate, and sessions fetch the difference as UPDATEs. A prefix that
+ * several Services originate is one route with merged attributes.
  */
 import assert from 'node:assert/strict'
 import type { Cidr } from '../lib/prefix.ts'
@@ -14,27 +14,35 @@ import { bgpPeerOf } from './rib-keys.ts'
 import { type OfferedPrefix, Offers, type PeerRoute, pathFor } from './rib-offers.ts'
 import { AdjRibOut } from './rib-out.ts'
 
-/** A route as it was sent to a peer. */
+/** A route with the attributes that were advertised to a BGP peer. */
 export type SentRoute = Readonly<{ prefix: Cidr; outgoing: Outgoing }>
-/** A route that a peer should have and is not sent. */
+/** A route that is intended for a BGP peer but cannot be advertised, with the reason. */
 export type HeldRoute = Readonly<{ prefix: Cidr; why: HeldBack }>
 
 /**
- * The number of routes that the peer has, of prefixes still to be checked for it (at first all), and of different
- * attributes among its routes.
+ * Route counts for one BGP peer: advertised routes, prefixes awaiting evaluation (initially all), and distinct
+ * attribute sets among the advertised routes.
  */
 export type Counts = Readonly<{ sent: number; pending: number; attributeSets: number }>
 
-/** Prefixes checked between two pauses. They take well below a millisecond, and the pauses cost next to nothing. */
+/**
+ * Number of prefixes evaluated between two yields. A slice takes well under a millisecond, and yielding costs almost
+ * nothing.
+ */
 const SLICE_PREFIXES = 256
 
+/**
+ * Routing information base that tracks the routes originated by Services and generates the UPDATEs for each BGP peer.
+ */
 export class Rib {
   readonly #offers = new Offers()
   readonly #outs = new Map<string, AdjRibOut>()
   readonly #busy = new Set<AdjRibOut>()
-  /** The number of rounds that iterate over prefixes now. */
+  /** Number of rounds that are currently iterating over the prefixes. */
   #looking = 0
-  /** Prefixes to drop when no round is running: a round would visit one twice that is dropped and added again. */
+  /**
+   * Prefixes to remove once no scan is running. A scan would visit a prefix twice if it were removed and added again.
+   */
   readonly #leaving = new Set<OfferedPrefix>()
   readonly #slicePrefixes: number
   #planned = false
@@ -43,7 +51,7 @@ export class Rib {
     this.#slicePrefixes = slicePrefixes
   }
 
-  /** Replaces the routes that a Service wants announced. An empty list removes the Service. */
+  /** Replaces the routes that a Service originates. An empty list removes the Service. */
   set(service: string, routes: readonly PeerRoute[]): void {
     const touched = this.#offers.set(service, routes)
     for (const { entry, offer } of touched) {
@@ -52,34 +60,41 @@ export class Rib {
     for (const { entry } of touched) this.#forgetIfGone(entry)
   }
 
-  /** Whether any Service wants a route announced. */
+  /** True if any Service originates a route. */
   get hasRoutes(): boolean {
     return this.#offers.hasOffers
   }
 
-  /** All Services have been planned once: from now on End-of-RIB is sent after the pending routes (RFC 4724 §4.1). */
+  /**
+   * Records that all Services have been planned once. From then on, End-of-RIB is sent after the pending routes (RFC
+   * 4724 §4.1).
+   */
   setPlanned(): void {
     this.#planned = true
   }
 
-  /** A session is up. Its peer has no routes yet. */
+  /** Creates an empty Adj-RIB-Out for a newly established session. */
   establish(peer: string, egress: Egress): void {
     this.close(peer)
     this.#outs.set(peer, new AdjRibOut(egress))
   }
 
-  /** A session that stays up has other addresses, or drains. Ignored without a session. */
+  /**
+   * Updates the next hop addresses or drain state of an established session. Does nothing if the peer has no session.
+   */
   change(peer: string, egress: Partial<Pick<Egress, 'own' | 'draining'>>): void {
     const out = this.#outs.get(peer)
     out?.change({ ...out.egress, ...egress })
   }
 
-  /** The peer asks for all routes of a family again. */
+  /** Schedules all routes of a family to be advertised to the peer again after a ROUTE-REFRESH. */
   refresh(peer: string, family: AddressFamily): void {
     this.#outs.get(peer)?.refresh(family)
   }
 
-  /** A session is down: its peer drops our routes, or keeps them without us. */
+  /**
+   * Discards the Adj-RIB-Out of a session that went down. The peer either drops our routes or retains them as stale.
+   */
   close(peer: string): void {
     const out = this.#outs.get(peer)
     if (!out) return
@@ -87,16 +102,16 @@ export class Rib {
     for (const entry of out.sent.keys()) this.#forgetIfGone(entry)
   }
 
-  /** Whether `updates` may have messages for this peer. */
+  /** Returns whether `generateUpdates` may have messages for the peer. */
   isPending(peer: string): boolean {
     const out = this.#outs.get(peer)
     return out !== undefined && (out.isAllTouched || out.touched > 0 || (this.#planned && out.owesEndOfRib))
   }
 
   /**
-   * Yields the UPDATEs, as bytes, that bring the peer up to date; null is a pause. The caller has to send them in this
-   * order, and read the generator to its end before the next call, or end the session. The generator ends with the
-   * session.
+   * Yields the encoded UPDATEs that bring a peer up to date, and null where the caller may yield to the event loop. The
+   * caller must send them in order, and either exhaust the generator before the next call or end the session. The
+   * generator stops when the session ends.
    */
   *updates(peer: string): Generator<Uint8Array | null, void> {
     const out = this.#outs.get(peer)
@@ -114,7 +129,7 @@ export class Rib {
     }
   }
 
-  /** The figures of one peer's session; all 0 without one. */
+  /** Returns the route counts of a peer's session. All are 0 if there is no session. */
   counts(peer: string): Counts {
     const out = this.#outs.get(peer)
     if (!out) return { sent: 0, pending: 0, attributeSets: 0 }
@@ -122,12 +137,15 @@ export class Rib {
     return { sent: out.sent.size, pending, attributeSets: out.attributeSets }
   }
 
-  /** The routes that the peer was sent. */
+  /** Yields the routes that are currently advertised to the peer. */
   *sent(peer: string): Generator<SentRoute> {
     for (const [{ prefix }, outgoing] of this.#outs.get(peer)?.sent ?? []) yield { prefix, outgoing }
   }
 
-  /** The routes that the peer should have and cannot be sent. Pending ones are not included. Visits all prefixes. */
+  /**
+   * Yields the routes that are intended for the peer but cannot be advertised, excluding pending ones. Scans all
+   * prefixes.
+   */
   *held(peer: string): Generator<HeldRoute> {
     const [out, bgpPeer] = [this.#outs.get(peer), bgpPeerOf(peer)]
     for (const entry of this.#offers.entries()) {
@@ -166,7 +184,7 @@ export class Rib {
     return batch
   }
 
-  /** Drops a prefix once no Service offers it, no peer has it, and no round is running. */
+  /** Removes a prefix once no Service originates it, no peer has it advertised, and no scan is running. */
   #forgetIfGone(entry: OfferedPrefix): void {
     if (entry.offers.length > 0) return
     for (const out of this.#outs.values()) if (out.sent.has(entry)) return
@@ -182,11 +200,11 @@ export class Rib {
 }
 
 /**
- * The changes for one peer in one round, which are packed into few UPDATEs: routes with the same attributes share
- * messages. A prefix occurs at most once.
+ * Collects one round of route changes for a BGP peer and packs them into few UPDATEs, in which routes with equal
+ * attributes share messages. Each prefix occurs at most once.
  */
 export class Batch {
-  /** By `key`, because equal values may be different objects. */
+  /** Announcements grouped by attribute `key`, because equal attributes may be different objects. */
   readonly #announced = new Map<string, { readonly outgoing: Outgoing; readonly prefixes: Cidr[] }>()
   readonly #withdrawn: Readonly<Record<AddressFamily, Cidr[]>> = { ipv4: [], ipv6: [] }
   readonly #ended: AddressFamily[] = []
@@ -201,14 +219,16 @@ export class Batch {
     this.#withdrawn[prefix.family].push(prefix)
   }
 
-  /** After this batch the peer has all routes of the family (RFC 4724 §2). */
+  /**
+   * Adds an End-of-RIB marker, which signals that the peer has all routes of the family after this batch (RFC 4724 §2).
+   */
   end(family: AddressFamily): void {
     this.#ended.push(family)
   }
 
   /**
-   * The messages as bytes. Announcements come before withdrawals, so that an address whose aggregate changes always has
-   * a route. End-of-RIB comes last.
+   * Yields the batch as encoded UPDATEs. Announcements precede withdrawals, so that an address stays reachable while
+   * its aggregate changes. End-of-RIB comes last.
    */
   *pack(dialect: Dialect): Generator<Uint8Array> {
     for (const { outgoing, prefixes } of this.#announced.values()) {

@@ -10,35 +10,40 @@ const BARE: Route = { prefix, localPref: null, communities: [], largeCommunities
 
 type Fields = Partial<Route>
 const UNIONS: [string, Fields, Fields, Fields][] = [
-  ['nothing and nothing', {}, {}, {}],
+  ['leaves unset attributes unset', {}, {}, {}],
   [
-    'communities, ascending, each once',
+    'sorts and deduplicates communities',
     { communities: [3, 20] },
     { communities: [3, 10] },
     { communities: [3, 10, 20] },
   ],
   [
-    'large communities by number, not by text',
+    'sorts large communities numerically',
     { largeCommunities: ['9:0:0', '64500:1:2'] },
     { largeCommunities: ['64500:1:10', '64500:1:2', '10:0:0'] },
     { largeCommunities: ['9:0:0', '10:0:0', '64500:1:2', '64500:1:10'] },
   ],
-  ['the highest localPref', { localPref: 100 }, { localPref: 200 }, { localPref: 200 }],
-  ['an unset localPref has no say', { localPref: null }, { localPref: 50 }, { localPref: 50 }],
-  ['the lowest MED', { med: 10 }, { med: 20 }, { med: 10 }],
-  ['an unset MED has no say', { med: null }, { med: 20 }, { med: 20 }],
-  ['MED 0 is set', { med: 0 }, { med: 20 }, { med: 0 }],
-  ['the longest prepend', { prepend: [1, 1] }, { prepend: [9] }, { prepend: [1, 1] }],
-  ['equally long prepends: the lower number', { prepend: [5, 9] }, { prepend: [5, 7] }, { prepend: [5, 7] }],
+  ['selects the highest localPref', { localPref: 100 }, { localPref: 200 }, { localPref: 200 }],
+  ['ignores an unset localPref', { localPref: null }, { localPref: 50 }, { localPref: 50 }],
+  ['selects the lowest MED', { med: 10 }, { med: 20 }, { med: 10 }],
+  ['ignores an unset MED', { med: null }, { med: 20 }, { med: 20 }],
+  ['treats a MED of 0 as set', { med: 0 }, { med: 20 }, { med: 0 }],
+  ['selects the longest prepend', { prepend: [1, 1] }, { prepend: [9] }, { prepend: [1, 1] }],
+  [
+    'selects the numerically lower of two equally long prepends',
+    { prepend: [5, 9] },
+    { prepend: [5, 7] },
+    { prepend: [5, 7] },
+  ],
 ]
 for (const [name, a, b, united] of UNIONS) {
-  test(`united routes: ${name}`, () => {
+  test(`mergeRoutes ${name}`, () => {
     assert.deepEqual(uniteRoutes({ ...BARE, ...a }, { ...BARE, ...b }), { ...BARE, ...united })
     assert.deepEqual(uniteRoutes({ ...BARE, ...b }, { ...BARE, ...a }), { ...BARE, ...united })
   })
 }
 
-test('united routes: two prefixes cannot be one route', () => {
+test('mergeRoutes rejects routes with different prefixes', () => {
   const other = parseCidr('192.0.2.0/25') ?? assert.fail()
   assert.throws(() => uniteRoutes(BARE, { ...BARE, prefix: other }), assert.AssertionError)
 })
@@ -54,7 +59,7 @@ const CHANGES: [string, Fields][] = [
   ['prepend', { prepend: [64_500] }],
 ]
 for (const [name, change] of CHANGES) {
-  test(`equal routes: another ${name} makes another route`, () => {
+  test(`areRoutesEqual detects a difference in ${name}`, () => {
     assert.equal(routesEqual(BARE, { ...BARE, ...change }), false)
     assert.equal(routesEqual({ ...BARE, ...change }, structuredClone({ ...BARE, ...change })), true)
   })
@@ -71,7 +76,7 @@ const routes: fc.Arbitrary<Route> = fc.record({
   med: fc.option(small),
   prepend: fc.array(small, { maxLength: 3 }),
 })
-test('united routes: neither order nor grouping nor repetition matters', () => {
+test('mergeRoutes is commutative, associative and idempotent', () => {
   fc.assert(
     fc.property(routes, routes, routes, (a, b, c) => {
       assert.deepEqual(uniteRoutes(a, b), uniteRoutes(b, a))

@@ -2,34 +2,37 @@
 import assert from 'node:assert/strict'
 import { type Cidr, sameCidr } from '../lib/prefix.ts'
 
-/** A route for one session, before the session adds its own AS path and next hop. */
+/** A BGP route for one session, before the session adds the local AS path and next hop. */
 export type Route = Readonly<{
   prefix: Cidr
-  /** From the advertisement; sent to internal peers only. Null: unset. */
+  /** LOCAL_PREF from the BGPAdvertisement, or null if unset. Sent only to iBGP peers. */
   localPref: number | null
-  /** RFC 1997 values, ascending. */
+  /** Standard communities (RFC 1997) in ascending order. */
   communities: readonly number[]
-  /** RFC 8092 values as `A:B:C`, ascending by number. */
+  /** Large communities (RFC 8092) as `A:B:C`, in ascending numeric order. */
   largeCommunities: readonly string[]
   med: number | null
-  /** AS numbers added after our own. */
+  /** AS numbers added to the AS_PATH after the local AS. */
   prepend: readonly number[]
 }>
 
-/** A route without its prefix. */
+/** The attributes of a BGP route, without its prefix. */
 export type Path = Omit<Route, 'prefix'>
 
 /**
- * Merges two routes for the same prefix that several advertisements or Services send to one session: all communities,
- * the highest localPref, the lowest MED and the longest prepend. Unset values are ignored. The order of merging does
- * not matter.
+ * Merges two routes for the same prefix that different advertisements or Services send on one session. The result has
+ * all communities, the highest localPref, the lowest MED and the longest prepend. Unset values are ignored, and the
+ * order of merging does not matter.
  */
 export function uniteRoutes(a: Route, b: Route): Route {
   assert(sameCidr(a.prefix, b.prefix), 'only routes for one prefix can be united')
   return { prefix: a.prefix, ...unitePaths([a, b]) }
 }
 
-/** Merges the paths of any number of routes for one prefix, at least one, like `uniteRoutes`. Sorts only once. */
+/**
+ * Merges the attributes of one or more routes for a prefix, by the rules of `mergeRoutes`. Sorts the communities only
+ * once.
+ */
 export function unitePaths(paths: readonly Path[]): Path {
   const [first, ...others] = paths
   assert(first, 'nothing cannot be united')
@@ -52,12 +55,12 @@ export function unitePaths(paths: readonly Path[]): Path {
   }
 }
 
-/** A text that is equal for two paths exactly when the paths are equal. */
+/** Returns a string key that is equal for two BGP paths exactly if their attributes are equal. */
 export function pathKey({ localPref, med, communities, largeCommunities, prepend }: Path): string {
   return `${localPref}|${med}|${communities.join(' ')}|${largeCommunities.join(' ')}|${prepend.join(' ')}`
 }
 
-/** Whether sending `b` after `a` would tell the peer nothing new. */
+/** Returns whether two BGP routes have the same prefix and attributes. */
 export function routesEqual(a: Route, b: Route): boolean {
   return (
     sameCidr(a.prefix, b.prefix) &&
@@ -83,7 +86,10 @@ function pick(a: number | null, b: number | null, better: (a: number, b: number)
   return better(a, b)
 }
 
-/** Of two equally long lists, the numerically lower one: the order of the arguments must not matter. */
+/**
+ * Returns the longer of two AS path prepends. Ties go to the numerically lower list, so that the argument order does
+ * not matter.
+ */
 function longerPrepend(a: readonly number[], b: readonly number[]): readonly number[] {
   if (a.length !== b.length) return a.length > b.length ? a : b
   const at = a.findIndex((asn, index) => asn !== b[index])

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One TCP connection with a peer. It splits bytes into messages, and sends the last message before it closes. */
+/**
+ * Manages the TCP connections with a BGP peer: frames the byte stream into messages, and flushes the final message
+ * before closing.
+ */
 import type { Clock } from '../lib/clock.ts'
 import type { PeerStream } from '../lib/peer-sockets.ts'
 import type { SocketAddress } from '../lib/sockets.ts'
@@ -10,15 +13,18 @@ import type { Call, Event } from './fsm.ts'
 import type { Negotiated } from './negotiate.ts'
 import type { Counting } from './session-counters.ts'
 
-/** The time for a last NOTIFICATION to be sent, and for the peer to close its side. */
+/** Time allowed for a final NOTIFICATION to be sent and for the peer to close its side of the connection. */
 const LINGER_MS = 2000
-/** Longer than a peer may delay its ACK (RFC 1122 §4.2.3.2), and long enough to send a lost segment again. */
+/**
+ * Timeout for the TCP acknowledgment of a probe. It exceeds the maximum delayed ACK (RFC 1122 §4.2.3.2) and allows a
+ * lost segment to be retransmitted.
+ */
 const PROBE_MS = 600
 
 type ConnectionContext = Readonly<{
   clock: Clock
   counting: Counting
-  /** Takes the events of connections. None follows after `closed`, or after our own `close`. */
+  /** Receives connection events. No event follows a `closed` event or a local call to `close`. */
   feed(event: Event): void
 }>
 
@@ -26,7 +32,7 @@ class Connection {
   readonly id: number
   readonly local: SocketAddress | null
   readonly remote: SocketAddress
-  /** The negotiated dialect, for all messages from now on. */
+  /** Negotiated codec options, which apply to all subsequent messages. */
   dialect: Dialect = INITIAL_DIALECT
   readonly #stream: PeerStream
   readonly #around: ConnectionContext
@@ -52,12 +58,12 @@ class Connection {
     })
   }
 
-  /** Resolves when the socket is closed. */
+  /** Promise that resolves when the socket is closed. */
   get gone(): Promise<void> {
     return this.#gone.promise
   }
 
-  /** It was closed by the peer or by us; the last message may still be on its way. */
+  /** True once either side has closed the connection. The final message may still be in flight. */
   get isOver(): boolean {
     return this.#isOver
   }
@@ -70,7 +76,7 @@ class Connection {
     this.sendBytes(encode(message, this.dialect))
   }
 
-  /** Sends one whole message. False: the send buffer is full, or the connection is over. */
+  /** Sends one complete encoded message. Returns false if the send buffer is full or the connection is closed. */
   sendBytes(bytes: Uint8Array): boolean {
     if (this.#isOver) return false
     this.#writtenBytes += bytes.length
@@ -78,7 +84,7 @@ class Connection {
     return this.#stream.write(bytes)
   }
 
-  /** Sends a KEEPALIVE, and calls back if the peer's kernel does not acknowledge it in time. */
+  /** Sends a KEEPALIVE and calls `onUnanswered` if the peer's TCP stack does not acknowledge it in time. */
   probe(onUnanswered: () => void): void {
     this.send({ type: 'keepalive' })
     this.#around.clock.after(PROBE_MS, () => {
@@ -90,7 +96,7 @@ class Connection {
     this.#stream.keepSource?.()
   }
 
-  /** Whether the peer's kernel has taken data since the last call, or none waits. */
+  /** Returns whether the peer's TCP stack has accepted data since the last call, or no data is queued. */
   hasTaken(): boolean {
     const { bufferedBytes } = this.#stream
     const before = this.#takenBytes
@@ -98,7 +104,7 @@ class Connection {
     return bufferedBytes === 0 || this.#takenBytes > before
   }
 
-  /** Ends the connection. Without `abort`, waiting data is still sent, for up to LINGER_MS. */
+  /** Closes the connection. Unless `abort` is set, queued data is still sent for up to LINGER_MS. */
   close(abort: boolean): void {
     if (this.#isOver) return
     this.#isOver = true
@@ -115,13 +121,13 @@ class Connection {
     const { id } = this
     const { counting, feed } = this.#around
     this.#framer.push(bytes)
-    // One by one: each message may change how the next one is read, or end the connection.
+    // Decode one message at a time, because each may change how the next is decoded or close the connection.
     while (!this.#isOver) {
       const next = this.#framer.next(this.dialect.maxBytes)
       if (next === null) return
       const decoded = next instanceof Uint8Array ? decode(next, this.dialect) : next
       counting.received(decoded)
-      // The message boundaries are lost.
+      // Stop here, because message boundaries are lost after a malformed message.
       if ('malformed' in decoded) return feed({ type: 'malformed', id, malformed: decoded.malformed })
       feed({ type: 'message', id, message: decoded })
     }
@@ -134,13 +140,16 @@ class Connection {
   }
 }
 
-/** Two in use, and a few that are closing. The limit keeps a peer that dials without end from using up sockets. */
+/**
+ * Maximum number of connections per peer: two in use and a few that are closing. It prevents a peer that reconnects
+ * endlessly from exhausting sockets.
+ */
 const MOST_PRESENT = 8
 
-/** The number of connections that are refused. Those of the state machine begin with 1. */
+/** ID given to rejected connections. IDs assigned by the state machine start at 1. */
 const REFUSED = 0
 
-/** The connections of one session: those in use, and those that are closing. */
+/** Tracks the TCP connections of one BGP session, both open and closing. */
 export class Connections {
   readonly #around: ConnectionContext
   readonly #present = new Set<Connection>()
@@ -149,7 +158,7 @@ export class Connections {
     this.#around = around
   }
 
-  /** The peer has as many connections as it may have. */
+  /** True if the peer has reached its connection limit. */
   get isFull(): boolean {
     return this.#present.size >= MOST_PRESENT
   }
@@ -158,7 +167,7 @@ export class Connections {
     if (stream !== undefined) this.#open(id, stream)
   }
 
-  /** Sends a last message and ends the connection. */
+  /** Rejects an inbound connection by sending a final message and closing it. */
   refuse(stream: PeerStream | undefined, message: Message): void {
     if (stream === undefined) return
     const connection = this.#open(REFUSED, stream)
@@ -166,7 +175,7 @@ export class Connections {
     connection.close(false)
   }
 
-  /** Sets the negotiated dialect of a connection. */
+  /** Applies the negotiated codec options to a connection. */
   speak(call: Call | null, negotiated: Negotiated | null): void {
     const connection = this.at(call)
     if (connection !== undefined && negotiated !== null) connection.dialect = negotiated.dialect

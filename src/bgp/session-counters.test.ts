@@ -9,7 +9,7 @@ const KEEPALIVE = { type: 'keepalive' } as const
 const BYTES = encode(KEEPALIVE, INITIAL_DIALECT)
 const MALFORMED = { malformed: { code: 1, subcode: 2, data: new Uint8Array(0), why: 'too short' } }
 
-test('messages are counted by type and direction, and what cannot be read by itself', () => {
+test('BgpSessionCounters counts messages by type and direction, and malformed messages separately', () => {
   const counting = new Counting()
   counting.sent(BYTES)
   counting.received(KEEPALIVE)
@@ -18,7 +18,7 @@ test('messages are counted by type and direction, and what cannot be read by its
   assert.deepEqual([sent.keepalive, received.keepalive, malformed], [1, 1, 1])
 })
 
-test('why the last session has ended is known whatever becomes of later attempts', () => {
+test('BgpSessionCounters keeps the reason for the last session loss despite later failed attempts', () => {
   const counting = new Counting()
   const [lost, refused] = [
     { why: 'maximum number of prefixes reached', atMs: 1 },
@@ -31,7 +31,7 @@ test('why the last session has ended is known whatever becomes of later attempts
   assert.deepEqual([counting.lastDown, counting.lastError], [lost, refused])
 })
 
-test('whoever looks on sees each message once', () => {
+test('BgpSessionCounters passes each message to its observer once', () => {
   const seen: Parameters<OnMessage>[] = []
   const counting = new Counting((...message) => seen.push(message))
   counting.sent(BYTES)

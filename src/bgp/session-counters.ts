@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Counts the messages and the ends of a session, and keeps its last errors. */
+/** Counts the messages and state changes of a BGP session, and records its most recent errors. */
 import type { Malformed, Message } from './codec/message.ts'
 import type { Counters, LastError, MessageCounts } from './view.ts'
 
-/** A received message is decoded; a sent one comes as the bytes of the whole message. */
+/**
+ * Callback for every BGP message of a session. Received messages are passed decoded, and sent messages as their
+ * complete encoded bytes.
+ */
 export type OnMessage = (direction: 'sent' | 'received', message: Message | Malformed | Uint8Array) => void
 
 type Writable = { -readonly [Name in keyof Counters]: Counters[Name] }
 
-/** By the type's number (RFC 4271 §4.1). */
+/** BGP message types in the order of their type codes, starting at 1 (RFC 4271 §4.1). */
 const TYPES: readonly Message['type'][] = ['open', 'update', 'notification', 'keepalive', 'routeRefresh']
 
 export class Counting {
@@ -23,7 +26,7 @@ export class Counting {
   }
 
   lastError: LastError | null = null
-  /** The last error that ended an Established session. */
+  /** Most recent error that ended an Established session. */
   lastDown: LastError | null = null
   readonly #onMessage: OnMessage | null
 
@@ -48,7 +51,7 @@ export class Counting {
     this.#onMessage?.('received', message)
   }
 
-  /** Takes one whole message. */
+  /** Counts one complete encoded message as sent. */
   sent(bytes: Uint8Array): void {
     const type = TYPES[(bytes[18] ?? 0) - 1]
     if (type !== undefined) this.counters.sent[type]++

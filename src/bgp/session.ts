@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs the state machine of fsm.ts for one peer, on streams and a clock. It decides nothing itself. */
+/**
+ * Runs the BGP state machine (fsm.ts) for one peer by executing its actions on sockets and timers. Contains no protocol
+ * decisions.
+ */
 import type { Clock, Timer } from '../lib/clock.ts'
 import { Fault } from '../lib/fault.ts'
 import type { PeerStream } from '../lib/peer-sockets.ts'
@@ -22,40 +25,40 @@ import { Counting, type OnMessage } from './session-counters.ts'
 import { jitteredMs, LAST_LOOK_MS, type TimerName } from './timing.ts'
 import { type SessionView, viewOf } from './view.ts'
 
-/** Sends one whole message. False: the send buffer is full, or the session is over. */
+/** Sends one complete encoded BGP message. Returns false if the send buffer is full or the session has ended. */
 export type Send = (bytes: Uint8Array) => boolean
 
 export type SessionOptions = Readonly<{
   config: Config
-  /** This program has restarted, and the peer may have kept our routes (RFC 4724). */
+  /** True if this speaker has restarted, so that the peer may have retained its routes (RFC 4724). */
   restarting: boolean
-  /** What an earlier session has learnt about the OPENs that this peer takes. */
+  /** Capability fallback state inherited from an earlier session with the same peer. */
   offer?: OpenOffer | undefined
-  /** Dials the peer; rejects with a Fault. */
+  /** Opens a TCP connection to the peer. Rejects with an OperationalError on failure. */
   connect(): Promise<PeerStream>
   clock: Clock
-  /** From 0 to below 1. */
+  /** Returns a random number in [0, 1), used for timer jitter. */
   random: () => number
-  /** `local`: our end of the connection, if it is known. */
+  /** Called when the session becomes Established. `local` is the local end of the connection, or null if unknown. */
   onEstablished(negotiated: Negotiated, send: Send, local: SocketAddress | null): void
-  /** The session was Established. */
+  /** Called when an Established session ends. */
   onDown(why: string): void
-  /** An attempt has failed; the next one follows. */
+  /** Called when a connection attempt fails. The session retries automatically. */
   onFailed(why: string): void
   onUpdate(update: Update): void
-  /** The peer asks for all routes of this family again. */
+  /** Called when the peer requests all routes of a family again with a ROUTE-REFRESH. */
   onRefresh(family: AddressFamily): void
-  /** Called with each message, for observers. */
+  /** Optional observer that is called with every sent and received message. */
   onMessage?: OnMessage
 }>
 
-/** A session with one peer. It does nothing until `start`. */
+/** BGP session with one peer. It is inactive until `start` is called. */
 export class BgpSession {
   readonly #options: SessionOptions
   readonly #timers: SessionTimers
   readonly #counting: Counting
   readonly #connections: Connections
-  /** Connections from the peer that the state machine has not adopted or refused yet. */
+  /** Inbound connections that the state machine has not adopted or rejected yet. */
   readonly #offered: PeerStream[] = []
   readonly #events: Event[] = []
   #isBusy = false
@@ -80,53 +83,59 @@ export class BgpSession {
     this.#feed({ type: 'start' })
   }
 
-  /** Ends the session until it is started again. */
+  /** Stops the BGP session until `start` is called again. */
   stop(reason: StopReason): void {
     this.#feed({ type: 'stop', reason })
   }
 
-  /** BFD reports that the peer cannot be reached: the session ends and starts again. */
+  /** Handles BFD reporting the peer as unreachable: the BGP session is closed and reconnects. */
   peerDown(why: string, independent: boolean): void {
     this.#feed({ type: 'peerDown', why, independent })
   }
 
-  /** BFD reports that the peer can be reached: a session that waits before dialling dials now. */
+  /** Handles BFD reporting the peer as reachable: a session in backoff dials immediately. */
   peerUp(): void {
     this.#feed({ type: 'peerUp' })
   }
 
-  /** This node has lost these addresses. True: the connection had one of them, and has ended. */
+  /**
+   * Closes the connection if its local address is among the addresses that this node has lost. Returns whether it did.
+   */
   addressesLost(lost: ReadonlySet<string>): boolean {
     const connection = this.#connections.at(this.#machine.call)
     const [address = ''] = connection?.local?.address.split('%') ?? []
     if (!connection || !lost.has(address)) return false
-    // Without our NOTIFICATION the peer would use the old next hop for the rest of its hold time.
+    // Keep sending from the lost address. Without our NOTIFICATION the peer would use the old next hop until its hold
+    // time expires.
     connection.keepSource()
     this.#feed({ type: 'addressLost', address })
     return true
   }
 
-  /** Calls back if the session is Established, and its TCP connection gets no answers. */
+  /** Probes the TCP connection of an Established session, and calls `onUnanswered` if the probe is not acknowledged. */
   probe(onUnanswered: () => void): void {
     if (this.#machine.state === 'Established') this.#connections.at(this.#machine.call)?.probe(onUnanswered)
   }
 
-  /** A session that waits before dialling dials now. */
+  /** Makes a session in backoff dial immediately. */
   retry(): void {
     this.#feed({ type: 'retry' })
   }
 
-  /** The peer has taken only an OPEN without capabilities from another speaker, so this one need not wait to try that. */
+  /**
+   * Records that the peer accepted only an OPEN without capabilities from another speaker, so that this session can try
+   * one without waiting.
+   */
   vouched(): void {
     this.#feed({ type: 'vouched' })
   }
 
-  /** Applies other intervals. No connection ends. */
+  /** Applies new runtime settings without closing any connection. */
   configure(intervals: Intervals): void {
     this.#feed({ type: 'configure', intervals })
   }
 
-  /** The peer has dialled us. The session owns the stream from now on. */
+  /** Handles an inbound connection from the peer. The session takes ownership of the stream. */
   accept(stream: PeerStream): void {
     if (this.#connections.isFull) return stream.destroy()
     this.#offered.push(stream)
@@ -147,12 +156,12 @@ export class BgpSession {
     })
   }
 
-  /** Resolves when all present connections are closed, at the latest 2 s after their end. */
+  /** Waits until all current connections are closed, which is at most 2 s after they were ended. */
   gone(): Promise<void> {
     return this.#connections.gone()
   }
 
-  /** Handles events one after another, also those that an action causes. */
+  /** Queues an event and processes the queue in order, including events that are raised while actions execute. */
   #feed(event: Event): void {
     this.#events.push(event)
     if (this.#isBusy) return
@@ -168,7 +177,7 @@ export class BgpSession {
   }
 
   #onExpired(timer: TimerName): void {
-    // RFC 9687: a peer that still reads is not stalled, however slow it is.
+    // RFC 9687: a peer that is still reading is not stalled, however slow it is.
     const isTaking = this.#connections.at(this.#machine.call)?.hasTaken() === true
     if (isTaking) this.#feed({ type: 'sent' })
     if (timer !== 'sendHold' || !isTaking) this.#feed({ type: 'expired', timer })
@@ -228,7 +237,7 @@ export class BgpSession {
 
 type TimersOptions = Readonly<{ clock: Clock; random: () => number; onExpired(timer: TimerName): void }>
 
-/** The timers of one session, by name. */
+/** Manages the named timers of one BGP session. */
 class SessionTimers {
   readonly #options: TimersOptions
   readonly #armed = new Map<TimerName, Readonly<{ timer: Timer; atMs: number }>>()
@@ -237,7 +246,7 @@ class SessionTimers {
     this.#options = options
   }
 
-  /** Starts a timer; a running one starts again. */
+  /** Starts a timer with jitter, or restarts it if it is running. */
   arm(name: TimerName, ms: number): void {
     const { clock, random, onExpired } = this.#options
     this.#armed.get(name)?.timer.cancel()
@@ -247,7 +256,7 @@ class SessionTimers {
       this.#armed.delete(name)
       onExpired(name)
     }
-    // After a stall of the process, the hold timer expires before the waiting data is read. It gets LAST_LOOK_MS more.
+    // After a process stall, the hold timer fires before buffered data is read, so it gets HOLD_TIMER_GRACE_MS extra.
     const due = (): void => void this.#armed.set(name, { timer: clock.after(LAST_LOOK_MS, expire), atMs })
     this.#armed.set(name, { timer: clock.after(delayMs, name === 'hold' ? due : expire), atMs })
   }
@@ -257,7 +266,7 @@ class SessionTimers {
     this.#armed.delete(name)
   }
 
-  /** The milliseconds left of each running timer. */
+  /** Returns the remaining time in milliseconds of each running timer. */
   leftMs(): Partial<Record<TimerName, number>> {
     const nowMs = this.#options.clock.monotonicMs()
     return Object.fromEntries([...this.#armed].map(([name, { atMs }]) => [name, Math.max(0, atMs - nowMs)]))

@@ -37,7 +37,7 @@ const CHANGES: readonly (readonly [Partial<Config>, needed: boolean])[] = [
   [{ hostname: 'node1' }, true],
 ]
 for (const [fields, needed] of CHANGES) {
-  test(`changed ${JSON.stringify(fields)}: ${needed ? 'a new session' : 'the same session'}`, () => {
+  test(`changing the BGP session config to ${JSON.stringify(fields)} ${needed ? 'requires a new session' : 'keeps the session'}`, () => {
     assert.equal(needsNewSession(config, { ...config, ...fields }), needed)
   })
 }
@@ -54,7 +54,7 @@ const WAYS: readonly (readonly [Partial<Dial>, same: boolean])[] = [
   [{ minTtl: 255 }, false],
 ]
 for (const [fields, same] of WAYS) {
-  test(`dialled with ${JSON.stringify(fields)}: ${same ? 'the same way' : 'another way'}`, () => {
+  test(`isSameDial treats BGP dial options with ${JSON.stringify(fields)} as ${same ? 'equal to the original' : 'different from the original'}`, () => {
     assert.equal(sameDial(dial, { ...dial, ...fields }), same)
   })
 }

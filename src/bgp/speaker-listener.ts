@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Accepts connections from peers, on one common socket and one more for each device (a VRF) that has peers. */
+/** Accepts inbound BGP connections on one default socket, plus one socket for each VRF device that has peers. */
 import type { Clock, Timer } from '../lib/clock.ts'
 import { Fault } from '../lib/fault.ts'
 import type { PeerAccess, PeerListener, PeerSockets, PeerStream } from '../lib/peer-sockets.ts'
@@ -10,28 +10,37 @@ import type { Dial, PeerSetup } from './peer-setup.ts'
 type ListenerOptions = Readonly<{
   sockets: PeerSockets
   clock: Clock
-  /** `device`: the device whose socket accepted the connection; empty: the common socket. */
+  /**
+   * Called for each accepted connection. `device` is the VRF device of the listening socket, or empty for the default
+   * socket.
+   */
   onStream(stream: PeerStream, device: string): void
   onFault(fault: Error): void
 }>
 
-/** A missing device may appear later. */
+/** Interval between attempts to listen on a device, which may not exist yet. */
 const RETRY_MS = 5000
 
-/** The limit of Linux for TCP MD5 (RFC 2385), in bytes of UTF-8. */
+/** Maximum length of a TCP MD5 password (RFC 2385) on Linux, in UTF-8 bytes. */
 const MOST_PASSWORD_BYTES = 80
 
-/** The common socket, without a device. */
+/** Device name of the default socket, which is not bound to a device. */
 const ANY = ''
 
 type Access = ReadonlyMap<string, PeerAccess>
 
-/** The device whose socket accepts this peer. An interface that is part of the peer's address does not count. */
+/**
+ * Returns the device whose listening socket accepts connections from the BGP peer. An interface that is only the zone
+ * of the peer's address maps to the default socket.
+ */
 export function deviceOf({ to, device = ANY }: Dial): string {
   return to.address.endsWith(`%${device}`) ? ANY : device
 }
 
-/** The peer's address, as an accepted connection shows it. */
+/**
+ * Returns the BGP peer's address as it appears on an accepted connection, with the zone appended for link-local
+ * addresses.
+ */
 export function placeOf({ to: { address }, device }: Dial): string {
   const isBare = address.startsWith('fe80:') && !address.includes('%')
   return isBare && device !== undefined ? `${address}%${device}` : address
@@ -43,7 +52,7 @@ export class SpeakerListener {
   #wanted = new Map<string, Map<string, PeerAccess>>()
   readonly #open = new Map<string, PeerListener>()
   readonly #opening = new Set<string>()
-  /** The last reported fault, by subject. */
+  /** Last reported error message for each device or peer, used to suppress repeats. */
   readonly #said = new Map<string, string>()
   #retry: Timer | null = null
   #isClosed = false
@@ -52,14 +61,20 @@ export class SpeakerListener {
     this.#options = options
   }
 
-  /** Rejects with Fault if the common socket cannot be opened. The sockets of devices are retried. */
+  /**
+   * Starts listening for BGP connections. Rejects with an OperationalError if the default socket cannot be opened.
+   * Device sockets are retried in the background.
+   */
   async listen(local: SocketAddress): Promise<void> {
     this.#local = local
     await this.#listenOn(ANY, local)
     this.#reconcile()
   }
 
-  /** Sets the peers that may dial us. At one address the highest minimum TTL and the first password apply. */
+  /**
+   * Sets the peers that may connect. If several peers share an address, the highest minimum TTL and the first password
+   * apply.
+   */
   setPeers(setups: Iterable<PeerSetup>): void {
     const wanted = new Map<string, Map<string, PeerAccess>>()
     for (const { name, reach } of setups) {
@@ -78,7 +93,10 @@ export class SpeakerListener {
     this.#reconcile()
   }
 
-  /** Whether a connection from the peer's address meets this peer's requirements, not only those of another there. */
+  /**
+   * Returns whether the listener enforces this peer's password and minimum TTL for its address, which may be shared
+   * with another peer.
+   */
   admits(dial: Dial): boolean {
     const access = this.#accessOf(deviceOf(dial)).get(placeOf(dial))
     return access !== undefined && access.md5 === dial.md5 && (access.minTtl ?? 0) >= (dial.minTtl ?? 0)
@@ -91,7 +109,7 @@ export class SpeakerListener {
     this.#open.clear()
   }
 
-  /** Opens missing sockets and closes unneeded ones. */
+  /** Opens missing listening sockets and closes those that are no longer needed. */
   #reconcile(): void {
     const local = this.#local
     if (local === null || this.#isClosed || !this.#open.has(ANY)) return
@@ -143,17 +161,23 @@ export class SpeakerListener {
     return this.#wanted.get(device) ?? new Map()
   }
 
-  /** The kernel would refuse a whole list with an unusable password, and no peer could connect. */
+  /**
+   * Returns whether the peer's TCP MD5 password is usable, and reports an error if not. One unusable password would
+   * make the kernel reject the whole access list, so that no peer could connect.
+   */
   #canKeep(peer: string, { md5 = '' }: Dial): boolean {
     const bytes = Buffer.byteLength(md5)
     if (bytes <= MOST_PASSWORD_BYTES) return true
-    if (this.#local === null) return false // not listening: the dial reports it
+    if (this.#local === null) return false // When not listening, the outbound dial reports the error.
     const why = `its password has ${bytes} bytes, and TCP MD5 takes ${MOST_PASSWORD_BYTES} at most`
     this.#tell(`peer ${peer}`, new Fault({ code: 'badPassword' }, `cannot let BGPPeer ${peer} dial: ${why}`))
     return false
   }
 
-  /** The old list stays in use if the new one is refused. */
+  /**
+   * Runs an access list update and reports an OperationalError instead of throwing it. The old list stays in effect on
+   * failure.
+   */
   #guarded(device: string, act: () => void): void {
     try {
       act()
@@ -163,7 +187,7 @@ export class SpeakerListener {
     }
   }
 
-  /** Reports a repeated fault once. */
+  /** Reports an error unless it repeats the last one for the same subject. */
   #tell(about: string, fault: Error): void {
     if (fault.message === this.#said.get(about)) return
     this.#said.set(about, fault.message)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One peer of the speaker: its session, its routes and its current setup. */
+/** Manages one BGP peer of the speaker: its session, its advertised routes and its current configuration. */
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../lib/clock.ts'
 import { Fault } from '../lib/fault.ts'
@@ -19,7 +19,7 @@ import type { OnMessage } from './session-counters.ts'
 import { DIAL_LIMIT_MS } from './timing.ts'
 import { warningOf } from './view.ts'
 
-/** What all peers of a speaker share. */
+/** Dependencies shared by all BGP peers of a speaker. */
 export type Around = Readonly<{
   sockets: PeerSockets
   clock: Clock
@@ -27,14 +27,17 @@ export type Around = Readonly<{
   rib: Rib
   ownAddresses: OwnAddressesOf
   onEvent(event: PeerEvent): void
-  /** A session has messages to send. */
+  /** Schedules sending because a session has pending UPDATEs. */
   poke(): void
   isDraining(): boolean
-  /** Whether a session with this restart time, opened now, may continue one of the previous process. */
+  /**
+   * Returns whether a session opened now with the given restart time may resume a session of the previous process
+   * (graceful restart).
+   */
   isRestarting(restartSeconds: number): boolean
-  /** Whether the peer has a session with a speaker whose OPEN had no capabilities. Never rejects. */
+  /** Resolves to whether the peer has a session with another speaker whose OPEN had no capabilities. Never rejects. */
   tookBareOpen?: ((peer: string) => Promise<boolean>) | undefined
-  /** Called with each message of each peer, for observers. */
+  /** Optional observer that is called with every message of every peer. */
   onMessage?: (peer: string, ...message: Parameters<OnMessage>) => void
 }>
 
@@ -43,22 +46,23 @@ const CHANGED: StopReason = { kind: 'reconfigured', text: '' }
 
 type Live = Readonly<{ outlet: Outlet; local: SocketAddress | null }> & { own: OwnAddresses }
 
+/** Runs the BGP session with one peer, applies configuration changes to it and connects it to the RIB. */
 export class SpeakerPeer {
-  /** Its name in the Rib, which stays when the peer is renamed. */
+  /** Key of this peer in the RIB. It does not change when the peer is renamed. */
   readonly key: string
   readonly #around: Around
   #setup: PeerSetup
-  /** The last known way to reach the peer. A session that uses it lives on when the peer cannot be dialled any more. */
+  /** Last known dial options. A session that uses them continues even if the peer can no longer be dialed. */
   #dial: Dial | null
   #session: BgpSession
   #live: Live | null = null
   #wasUp = false
-  /** The last connection ended with the address of this node, and no session has come up since. */
+  /** True if the last connection ended because this node lost its address, and no session has come up since. */
   #needsAddress = false
   #received = { announced: 0, withdrawn: 0 }
-  /** The previous session is over: the peer must not see two sessions of ours. */
+  /** True once the previous session has closed. The peer must never see two sessions from this node. */
   #isReady = false
-  /** Resolves at the end of all previous sessions. */
+  /** Resolves when all previous sessions with the peer have closed. */
   #before: Promise<unknown> | null = null
   #isGone = false
   #hasAsked = false
@@ -96,7 +100,7 @@ export class SpeakerPeer {
     return this.#live?.outlet ?? null
   }
 
-  /** Applies a new setup. The session ends only if it has to. */
+  /** Applies a new peer configuration. The BGP session is reset only if the change requires it. */
   configure(setup: PeerSetup): void {
     const before = this.#setup
     const { dial } = setup.reach
@@ -126,7 +130,10 @@ export class SpeakerPeer {
     this.#session.peerUp()
   }
 
-  /** Ends a connection from one of the `lost` addresses. Else sends the routes again if our next hops have changed. */
+  /**
+   * Handles a change of this node's addresses. Closes a connection that uses one of the `lost` addresses, and otherwise
+   * re-advertises the routes if the next hops have changed.
+   */
   lookAtAddresses(lost: ReadonlySet<string>): void {
     if (this.#session.addressesLost(lost)) this.#needsAddress = true
     if (this.#needsAddress) this.#session.retry()
@@ -139,7 +146,7 @@ export class SpeakerPeer {
     this.#around.poke()
   }
 
-  /** Ends the session for good. Resolves when its connections are closed. */
+  /** Stops the BGP session permanently. Resolves when its connections are closed. */
   async stop(reason: StopReason): Promise<void> {
     this.#isGone = true
     this.#session.stop(reason)
@@ -195,16 +202,16 @@ export class SpeakerPeer {
     else supervise('ending a BGP session', before.then(begin))
   }
 
-  /** Replaces the session. The peer must see the old connection end before the new one begins. */
+  /** Replaces the BGP session with a new one, which starts only after the old connection has closed. */
   #renew(isSameRouter: boolean): void {
     const old = this.#session
-    this.#isReady = false // or the end of the old one would start it again
+    this.#isReady = false // Otherwise the old session's down event would restart it.
     old.stop(CHANGED)
     this.#session = this.#open(isSameRouter ? old.offer : undefined)
     this.#begin(Promise.all([this.#before, old.gone()]))
   }
 
-  /** Starts or stops dialling, as the setup says. An established session stays. */
+  /** Starts or stops dialing according to the peer configuration. An established session is kept. */
   #follow(): void {
     if (!this.#isReady || this.#isGone) return
     if (this.#setup.reach.dial !== null) return this.#session.start()
@@ -252,7 +259,10 @@ export class SpeakerPeer {
     this.#follow()
   }
 
-  /** Only a speaker that has had no session yet asks: later it knows by itself what the peer takes. */
+  /**
+   * Checks whether the peer accepted an OPEN without capabilities from another speaker. Only a speaker that has had no
+   * session with the peer needs this; afterwards it knows what the peer accepts.
+   */
   async #askOthers(): Promise<void> {
     this.#hasAsked = true
     if (!this.#wasUp && (await this.#around.tookBareOpen?.(this.name))) this.#session.vouched()
@@ -262,7 +272,7 @@ export class SpeakerPeer {
     return local === null ? NO_ADDRESSES : this.#around.ownAddresses(this.name, local)
   }
 
-  /** Counts received routes. They are not used. */
+  /** Counts the prefixes of a received UPDATE. The routes are not used. */
   #count({ reach, unreach }: Update): void {
     for (const { prefixes } of reach) this.#received.announced += prefixes.length
     for (const { prefixes } of unreach) this.#received.withdrawn += prefixes.length
@@ -270,20 +280,20 @@ export class SpeakerPeer {
 }
 
 /**
- * Whether the session has to start again, because its OPEN or its socket options have changed. The intervals of
- * KEEPALIVEs and dials, and whether we dial at all, do not matter.
+ * Returns whether a configuration change requires a new BGP session because it affects the OPEN or the socket options.
+ * The keepalive interval, connect retry interval and passive mode do not.
  */
 export function needsNewSession(before: Config, after: Config): boolean {
   return !isDeepStrictEqual(lasting(before), lasting(after))
 }
 
-/** Whether both dials reach the same peer in the same way. */
+/** Returns whether two sets of dial options reach the same BGP peer with the same socket options. */
 export function sameDial(a: Dial, b: Dial): boolean {
   return isDeepStrictEqual(definite(a), definite(b))
 }
 
 function lasting(config: Config): Config {
-  // The order of families does not matter to the peer.
+  // The order of address families is irrelevant to the peer.
   return { ...config, keepaliveMs: null, connectMs: null, passive: false, families: config.families.toSorted() }
 }
 

@@ -1,26 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * BGP for a node: a session with each peer, and one Rib with the routes for all of them. Received routes are counted
- * and dropped, because this node does not route by them.
+ * Implements the BGP speaker of a node: one session per peer, and one RIB with the routes for all of them. Received
+ * routes are counted and dropped, because this node does not use them for routing.
  *
- * Implemented: BGP-4 (RFC 4271, 6286, 6608, 7606, 7607), families (4760, 2545, 8950), AS numbers (6793), OPENs (5492,
- * 9072), long messages (8654), refreshes (2918), restarts (4724, 8538), communities (1997, 8642, 8092), draining
- * (8326), Cease (4486, 9003 for 8203, 9384 for BFD), peers that do not read (9687), TCP (2385, 5082), and clients of
- * route reflectors (4456).
+ * Implemented: BGP-4 (RFC 4271, 6286, 6608, 7606, 7607), multiprotocol extensions (4760, 2545, 8950), 4-octet AS
+ * numbers (6793), capabilities (5492, 9072), extended messages (8654), route refresh (2918), graceful restart (4724,
+ * 8538), communities (1997, 8642, 8092), graceful shutdown (8326), Cease (4486, 9003 which obsoletes 8203, 9384 for
+ * BFD), the send hold timer (9687), TCP MD5 and GTSM (2385, 5082), and route reflector clients (4456).
  *
  * Not implemented:
- * - Adj-RIB-In, Loc-RIB, the decision process (4271 §3.2, §9.1) and loops of reflectors (4456 §8): received routes are
- *   not used.
- * - MinRouteAdvertisementIntervalTimer (4271 §9.2.1.1): the routes of a node that takes over must be sent at once.
- *   Changes in the same turn of the event loop are sent together.
- * - DelayOpen (4271 §8.1.1, optional), Idle after a dial that failed or was rejected, four minutes for an OPEN: see
+ * - Adj-RIB-In, Loc-RIB, the decision process (4271 §3.2, §9.1) and route reflector loop detection (4456 §8), because
+ *   received routes are not used.
+ * - MinRouteAdvertisementIntervalTimer (4271 §9.2.1.1), because a node that takes over must advertise its routes
+ *   immediately. Changes within one event loop iteration are sent together.
+ * - DelayOpen (4271 §8.1.1, optional), Idle after a failed or rejected dial, and the four-minute OPEN timeout: see
  *   fsm.ts.
- * - A new connection replaces an established session (4724 §4.2) only if its OPEN has the R bit. Without it, the
- *   connection may be the late half of a collision (4271 §6.8). A peer that restarted without the R bit gets in once
- *   its kernel has reset our KEEPALIVE, or the hold time is over; with hold time 0, once we have something to send.
- * - Forwarding during our restart (4724 §4.1): the kernel does that. Waiting for the peers' End-of-RIB before sending:
- *   only speakers that choose routes by it need that.
- * - Enhanced refresh (7313, optional): a refresh is sent without marks. TCP-AO (5925): peers use MD5.
+ * - Replacing an established session with any new connection (4724 §4.2). The new OPEN must have the Restart bit,
+ *   because otherwise the connection may be the late half of a collision (4271 §6.8). A peer that restarted without the
+ *   bit can reconnect once its kernel resets our KEEPALIVE or the hold time expires; with hold time 0, once we have
+ *   something to send.
+ * - Preserving forwarding state during our restart (4724 §4.1), which the kernel does, and waiting for the peers'
+ *   End-of-RIB before advertising, which only speakers that select routes need.
+ * - Enhanced route refresh (7313, optional): a refresh is sent without markers.
+ * - TCP-AO (5925): peers use TCP MD5.
  */
 import type { Clock } from '../lib/clock.ts'
 import { Loop } from '../lib/loop.ts'
@@ -38,26 +40,27 @@ import { type Around, SpeakerPeer } from './speaker-peer.ts'
 export type BgpSpeakerOptions = Readonly<{
   sockets: PeerSockets
   clock: Clock
-  /** From 0 to below 1. */
+  /** Returns a random number in [0, 1), used for timer jitter. */
   random: () => number
-  /** This process has restarted, and the previous one may have announced routes (R bit, RFC 4724). */
+  /** True if this process has restarted and its predecessor may have advertised routes (Restart bit, RFC 4724). */
   restarting: boolean
   ownAddresses: OwnAddressesOf
   onEvent(event: PeerEvent): void
-  /** Faults of the listener, for the log. */
+  /** Called with errors of the BGP listener, for logging. */
   onFault(fault: Error): void
   tookBareOpen?: Around['tookBareOpen']
-  /** Called with each message of each peer, for observers. */
+  /** Optional observer that is called with every message of every peer. */
   onMessage?: Around['onMessage']
 }>
 
 const REMOVED: StopReason = { kind: 'removed', text: '' }
 
+/** BGP speaker of one node. Maintains the sessions with all peers and advertises the routes of Services to them. */
 export class BgpSpeaker {
   readonly #rib = new Rib()
   readonly #peers = new Map<string, SpeakerPeer>()
   readonly #keys = new RibKeys()
-  /** By key of a removed peer: resolves when its session is closed. */
+  /** Promises that resolve when the session of a removed peer is closed, by RIB key. */
   readonly #leaving = new Map<string, Promise<void>>()
   readonly #listener: SpeakerListener
   readonly #around: Around
@@ -86,8 +89,8 @@ export class BgpSpeaker {
   }
 
   /**
-   * Sets the peers. Sessions with an unchanged setup, or with other intervals only, go on. Sessions with removed peers
-   * end with the reason `farewell`.
+   * Reconciles the BGP sessions with the given peers. A session continues if its configuration is unchanged or differs
+   * only in runtime settings. Sessions with removed peers end with `stopReason`.
    */
   configure(peers: readonly PeerSetup[], farewell: StopReason = REMOVED): void {
     if (this.#isClosed) return
@@ -107,8 +110,8 @@ export class BgpSpeaker {
   }
 
   /**
-   * Gives the sessions of the BGPPeer `from` to the BGPPeer `to`, which has none. They go on, with the routes that were
-   * set for `from`, until these are set again.
+   * Moves the sessions of the BGPPeer `from` to the BGPPeer `to`, which must have none. The sessions continue, and keep
+   * the routes set for `from` until those are set again.
    */
   rename(from: string, to: string): void {
     this.#keys.rename(from, to)
@@ -119,29 +122,38 @@ export class BgpSpeaker {
     }
   }
 
-  /** Opens the listener; rejects with Fault. It also listens on the devices of the configured peers. */
+  /**
+   * Starts accepting BGP connections, also on the VRF devices of the configured peers. Rejects with an OperationalError
+   * if the default socket cannot be opened.
+   */
   listen(local: SocketAddress): Promise<void> {
     return this.#listener.listen(local)
   }
 
-  /** Replaces the routes that a Service wants announced; none: it is gone. Calls in one turn are sent together. */
+  /**
+   * Replaces the routes that a Service originates; an empty list removes the Service. Changes within one event loop
+   * iteration are sent together.
+   */
   set(service: string, routes: readonly PeerRoute[]): void {
     this.#rib.set(service, this.#keys.routes(routes))
     this.#loop.poke()
   }
 
-  /** Whether any Service wants a route announced, with or without sessions. */
+  /** True if any Service originates a route, whether or not a session is established. */
   get hasRoutes(): boolean {
     return this.#rib.hasRoutes
   }
 
-  /** All Services have been planned once: End-of-RIB may be sent. */
+  /** Records that all Services have been planned once, which allows End-of-RIB to be sent. */
   planned(): void {
     this.#rib.setPlanned()
     this.#loop.poke()
   }
 
-  /** Asks all peers, or one during its current session, to prefer other routes (RFC 8326), or stops asking. */
+  /**
+   * Starts or stops BGP graceful shutdown (RFC 8326), which makes peers prefer other routes. Applies to all peers, or
+   * to the current session of `peer` if given.
+   */
   drain(isDraining: boolean, peer?: string): void {
     if (peer !== undefined) {
       this.#rib.change(this.#keys.of(peer), { draining: isDraining })
@@ -153,45 +165,51 @@ export class BgpSpeaker {
     this.#loop.poke()
   }
 
-  /** Our addresses may have changed: ends the connections from those that are `lost`, and checks all next hops. */
+  /**
+   * Handles a possible change of this node's addresses: closes connections that use a `lost` address and re-evaluates
+   * all next hops.
+   */
   addressesChanged(lost: ReadonlySet<string> = new Set()): void {
     for (const peer of this.#peers.values()) peer.lookAtAddresses(lost)
   }
 
   /**
-   * BFD reports that the peer cannot be reached. Its session ends at once and starts again, unless the peer is
-   * restarting and BFD there is not `independent` of the restart (its C bit).
+   * Handles BFD reporting a peer as unreachable. Its session closes immediately and reconnects, unless the peer is in
+   * graceful restart and its BFD is not control plane `independent` (C bit).
    */
   peerDown(name: string, why: string, independent = false): void {
     this.#peers.get(name)?.peerDown(why, independent)
   }
 
-  /** BFD reports that the peer can be reached: a waiting attempt starts now. */
+  /** Handles BFD reporting a peer as reachable: a session in backoff dials immediately. */
   peerUp(name: string): void {
     this.#peers.get(name)?.peerUp()
   }
 
-  /** Checks the path to the peer by the TCP connection of its session. Calls back within a second if it is broken. */
+  /**
+   * Probes the path to a peer over the TCP connection of its BGP session. Calls `onBroken` within a second if the path
+   * has failed.
+   */
   probe(name: string, onBroken: () => void): void {
     this.#peers.get(name)?.probe(onBroken)
   }
 
-  /** The current state of all peers. */
+  /** Yields the current status of every BGP peer. */
   *peers(): Generator<PeerView> {
     for (const peer of this.#peers.values()) yield peer.view()
   }
 
-  /** The routes that this peer was sent. */
+  /** Returns the routes that are currently advertised to the named peer. */
   sent(name: string): Iterable<SentRoute> {
     return this.#rib.sent(this.#keys.of(name))
   }
 
-  /** The routes that this peer should have and cannot be sent. */
+  /** Returns the routes that are intended for the named peer but cannot be advertised. */
   held(name: string): Iterable<HeldRoute> {
     return this.#rib.held(this.#keys.of(name))
   }
 
-  /** Resolves when everything was handed to the sockets of all established sessions. */
+  /** Waits until the pending UPDATEs of all established sessions have been written to their sockets. */
   async settled(): Promise<void> {
     for (;;) {
       const busy = [...this.#peers.values()].flatMap(({ outlet }) => (outlet?.isSettled === false ? [outlet] : []))
@@ -200,7 +218,10 @@ export class BgpSpeaker {
     }
   }
 
-  /** Ends all sessions, each for its own reason. Resolves when their connections are closed, after at most 2 s. */
+  /**
+   * Stops all BGP sessions, each with the reason that `reason` returns for it. Resolves when their connections are
+   * closed, after at most 2 s.
+   */
   async close(reason: (name: string) => StopReason): Promise<void> {
     this.#isClosed = true
     this.#listener.close()
@@ -211,14 +232,17 @@ export class BgpSpeaker {
 
   #remove(name: string, peer: SpeakerPeer, farewell: StopReason): void {
     this.#peers.delete(name)
-    const ending = peer.stop(farewell) // also waits for an earlier peer with this key
+    const ending = peer.stop(farewell) // This also waits for an earlier peer with the same key.
     const { key } = peer
     this.#leaving.set(key, ending)
     const forget = (): unknown => this.#leaving.get(key) === ending && this.#leaving.delete(key)
     supervise('ending a BGP session', ending.then(forget))
   }
 
-  /** Several peers may have the same address: prefers one without a session. */
+  /**
+   * Hands an inbound connection to the matching peer, or closes it if there is none. If several peers share the
+   * address, prefers one without an established session.
+   */
   #accept(stream: PeerStream, device: string): void {
     const here = [...this.#peers.values()].filter(({ setup: { reach } }) => {
       const { dial } = reach

@@ -12,7 +12,7 @@ const HOLDS: [number, number, number][] = [
   [3, 65_535, 3],
 ]
 for (const [own, peer, seconds] of HOLDS) {
-  test(`hold time: ours ${own} s, the peer’s ${peer} s: ${seconds} s`, () => {
+  test(`BGP hold time is ${seconds} s if the local OPEN proposes ${own} s and the peer's ${peer} s`, () => {
     assert.equal(negotiatedHoldMs(own, peer), seconds * 1000)
   })
 }
@@ -29,16 +29,16 @@ const KEEPALIVES: [number, number | null, number][] = [
   [0, 10, 0],
 ]
 for (const [hold, wanted, seconds] of KEEPALIVES) {
-  test(`KEEPALIVEs with hold time ${hold} s, ${wanted ?? 'nothing'} asked for: every ${seconds} s`, () => {
+  test(`BGP keepalive interval is ${seconds} s with hold time ${hold} s and ${wanted ?? 'nothing'} configured`, () => {
     assert.equal(keepaliveMs(hold * 1000, wanted === null ? null : wanted * 1000), seconds * 1000)
   })
 }
 
-test('RFC 9687: eight minutes, or twice the hold time', () => {
+test('BGP send hold time is the larger of eight minutes and twice the hold time (RFC 9687)', () => {
   assert.deepEqual([0, 90_000, 240_000, 300_000].map(sendHoldMs), [480_000, 480_000, 480_000, 600_000])
 })
 
-test('RFC 4271 §10: jitter takes up to a quarter, of what repeats and of nothing else', () => {
+test('jitter shortens only the recurring BGP timers, by up to 25 % (RFC 4271 §10)', () => {
   const shortened = TIMERS.filter((timer) => jitteredMs(timer, 1000, 0.999) < 1000)
   assert.deepEqual(shortened, ['connectRetry', 'keepalive', 'idleHold'])
   assert.deepEqual(

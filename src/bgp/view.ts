@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The state of a session, for people. */
+/** Builds the status of a BGP session, as shown by the admin API, the CLI and metrics. */
 import type { SocketAddress } from '../lib/sockets.ts'
 import type { AddressFamily, Message, Open } from './codec/message.ts'
 import type { Session, State } from './fsm.ts'
@@ -9,68 +9,71 @@ import type { TimerName } from './timing.ts'
 
 export type MessageCounts = Record<Message['type'], number>
 
-/** Counted since the session was opened, and never reset. */
+/** Counters of a BGP session since its creation. They are never reset. */
 export type Counters = Readonly<{
   sent: MessageCounts
   received: MessageCounts
-  /** How often the session became Established, and how often it ended after that. */
+  /** Number of times the session became Established. `downs` counts how often it ended after that. */
   ups: number
   downs: number
-  /** Failed attempts. */
+  /** Number of failed connection attempts. */
   failures: number
-  /** Messages that cannot be decoded, and UPDATEs with a flaw that does not end the session (RFC 7606). */
+  /**
+   * Number of messages that could not be decoded. The next field counts UPDATEs with an error that does not reset the
+   * session (RFC 7606).
+   */
   malformed: number
   flaws: number
 }>
 
-/** An error, and its time in milliseconds since 1970. */
+/** An error message and its time in milliseconds since the Unix epoch. */
 export type LastError = Readonly<{ why: string; atMs: number }>
 
 export type SessionView = Readonly<{
   state: State
-  /** The start of this state, in milliseconds since 1970. */
+  /** Time at which the current state was entered, in milliseconds since the Unix epoch. */
   sinceMs: number
-  /** False: the session was not started, or it was stopped. */
+  /** False if the session has not been started or has been stopped. */
   enabled: boolean
-  /** Null: there is no connection, or the address is unknown. */
+  /** Local socket address, or null if there is no connection or the address is unknown. */
   local: SocketAddress | null
   remote: SocketAddress | null
-  /** The peer has opened the connection. */
+  /** True if the peer initiated the connection. */
   isAccepted: boolean
-  /** Our OPEN, as it was or will be sent, and the peer's, if it has arrived. */
+  /** The local OPEN as it was or will be sent. `received` is the peer's OPEN, or null until it arrives. */
   sent: Open
   received: Open | null
-  /** What `sent` leaves out, because the peer has refused an OPEN. */
+  /** Capabilities omitted from `sent` because the peer rejected an earlier OPEN. */
   leftOut: readonly Feature[]
-  /** What the configuration asks for, and the session does not have. */
+  /** Capabilities that the configuration requests but the session did not negotiate. */
   lacks: readonly Feature[]
   peerAsn: number | null
   families: readonly AddressFamily[]
-  /** As negotiated; 0: no limit, or no KEEPALIVEs. */
+  /** Negotiated hold time and keepalive interval in milliseconds. 0 disables the respective timer. */
   holdMs: number | null
   keepaliveMs: number | null
-  /** The milliseconds left of each running timer. */
+  /** Remaining time in milliseconds of each running timer. */
   timersMs: Partial<Record<TimerName, number>>
-  /** Bytes that the peer has not taken yet. */
+  /** Number of queued bytes that the peer has not accepted yet. */
   waitingBytes: number
   counters: Counters
   lastError: LastError | null
-  /** Why the last Established session ended, whatever happened since. */
+  /** Reason why the last Established session ended. Later failed attempts do not overwrite it. */
   lastDown: LastError | null
-  /** Failed attempts in a row, and sessions in a row that did not last. */
+  /** Number of consecutive failed attempts. `flaps` is the number of consecutive short-lived sessions. */
   attempts: number
   flaps: number
-  /** Families whose routes a restarting peer has not sent again yet (RFC 4724). */
+  /** Address families whose routes a restarting peer has not re-advertised yet (RFC 4724). */
   stale: readonly AddressFamily[]
 }>
 
-/** The fields that do not come from the state machine. */
+/** Fields of the BGP session status that do not come from the state machine. */
 type Surroundings = Pick<
   SessionView,
   'sinceMs' | 'local' | 'remote' | 'timersMs' | 'waitingBytes' | 'counters' | 'lastError' | 'lastDown'
 >
 
-/** A snapshot of the session. */
+/** Returns a status snapshot of a BGP session. */
 export function viewOf(session: Session, around: Surroundings): SessionView {
   const { config, state, enabled, call, negotiated, attempts, flaps, stale } = session
   const sent = negotiated?.sent ?? ownOpen(config, session)
@@ -94,7 +97,10 @@ export function viewOf(session: Session, around: Surroundings): SessionView {
   }
 }
 
-/** Says what a session was not offered, and what it lacks; '' if neither applies. */
+/**
+ * Returns a message that lists the capabilities omitted from the OPEN and those missing from the session, or an empty
+ * string if there are none.
+ */
 export function limitsText({ leftOut, lacks }: Pick<SessionView, 'leftOut' | 'lacks'>): string {
   const advice = 'enable that on the router, or change the BGPPeer'
   return [
@@ -103,7 +109,10 @@ export function limitsText({ leftOut, lacks }: Pick<SessionView, 'leftOut' | 'la
   ].join('; ')
 }
 
-/** The warning about a session that lacks something, as a field of its event; else no field. */
+/**
+ * Returns the `warning` field for a session-up event if the session lacks a requested capability, and an empty object
+ * otherwise.
+ */
 export function warningOf(session: SessionView): Readonly<{ warning?: string }> {
   return session.lacks.length === 0 ? {} : { warning: limitsText(session) }
 }

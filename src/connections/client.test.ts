@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the client sends to a program that hangs or is full. test/lab/connections-cases.ts has the real program. */
+/**
+ * Tests what the forwarding client sends to an agent that is stalled or full. The integration tests cover the real
+ * agent.
+ */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
@@ -15,7 +18,7 @@ const onPort = (port: number): ConnectionList => ({
   rejects: [],
 })
 
-/** A client that has sent its first list, with port 1. */
+/** Returns a client that has sent its first list, which contains port 1. */
 async function connected(t: TestContext) {
   const socketPath = `\0metallb-${randomUUID()}`
   const server = createServer().listen(socketPath)
@@ -28,7 +31,10 @@ async function connected(t: TestContext) {
   })
   let unread = Buffer.alloc(0)
   socket.on('data', (bytes: Buffer) => (unread = Buffer.concat([unread, bytes])))
-  /** The records up to the next commit: `whole`, or the port of an entry, negative if it is deleted. */
+  /**
+   * Reads the records up to the next commit. Each is returned as `whole` or as the entry's port, which is negative for
+   * a deletion.
+   */
   const next = async () => {
     while (!unread.subarray(-RECORD_BYTES).equals(encodeOrder('commit'))) await once(socket, 'data')
     const bytes = unread
@@ -46,7 +52,7 @@ async function connected(t: TestContext) {
   return { rules, next, answer }
 }
 
-test('a program that has left entries out gets the whole list when that fits again, and then differences', async (t) => {
+test('ForwardingAgentClient resends the full list after the agent dropped entries with E2BIG, then returns to sending changes', async (t) => {
   const { rules, next, answer } = await connected(t)
   rules.set('b', onPort(2))
   answer(1, constants.errno.E2BIG)
@@ -56,7 +62,7 @@ test('a program that has left entries out gets the whole list when that fits aga
   assert.deepEqual(await next(), [-2, 3])
 })
 
-test('while the program hangs, the ports that a Service has given up do not pile up', async (t) => {
+test('ForwardingAgentClient does not accumulate the removed ports of a Service while the agent is stalled', async (t) => {
   const { rules, next, answer } = await connected(t)
   for (let port = 2; port <= 3000; port++) rules.set('a', onPort(port))
   answer(1)

@@ -13,24 +13,32 @@ import {
 } from './codec.ts'
 import { Entries, MAX_ENTRIES_PER_NAMESPACE } from './entries.ts'
 
-/** Where the program listens unless --socket says otherwise. The chart gives both containers this directory. */
+/**
+ * Path of the Unix socket on which the connection forwarding agent listens, unless --socket overrides it. The Helm
+ * chart mounts this directory in both containers.
+ */
 export const CONNECTIONS_SOCKET = '/run/metallb-connections/socket'
 const RETRY_MS = 200
-/** When the changes outnumber the entries by so many, the whole list replaces them. */
+/**
+ * If the pending changes outnumber the entries by more than this, the client sends the full list instead of the
+ * changes.
+ */
 const SPARE_CHANGES = 1000
 
 /**
- * - `starting`: the program has not written a list of this connection yet
- * - `writing`: the kernel took the last list
- * - `absent`: the program does not answer; the rules that it wrote stay as they are
- * - `failing`: the kernel refuses the rules; the program tries again each second
+ * State of the connection forwarding agent, as seen by the speaker.
+ *
+ * - `starting`: the agent has not yet written a list received on this connection.
+ * - `writing`: the kernel accepted the last list.
+ * - `absent`: the agent is unreachable. The rules that it wrote remain in place.
+ * - `failing`: the kernel rejects the rules. The agent retries every second.
  */
 export type WriterState = Readonly<{ code: 'starting' | 'writing' } | { code: 'absent' | 'failing'; why: string }>
 
 export type ConnectionRulesOptions = Readonly<{
   socketPath: string
   clock: Clock
-  /** Called when `state` has changed. */
+  /** Called when the state of the forwarding agent changes. */
   onChange(state: WriterState): void
 }>
 
@@ -43,28 +51,31 @@ const CURES: Readonly<Record<string, string>> = {
 }
 
 /**
- * The speaker's end of the socket. It sends the differences once in a turn of the loop, connects again by itself, and
- * then sends everything. No method throws for a fault of the program: `state` says what is wrong.
+ * The speaker's client for the connection forwarding agent, which writes the nftables rules. It sends changes once per
+ * event-loop iteration, reconnects automatically, and resends the full list after reconnecting. Agent failures are
+ * reported through `state` and never thrown.
  */
 export class ConnectionRules {
   state: WriterState = { code: 'starting' }
-  /** As last reported; at most a second old while the program answers. */
+  /** The agent's last reported counters. They are at most one second old while the agent is responsive. */
   counters: ConnectionCounters = { found: 0, passed: 0, limited: 0, blocked: 0 }
   readonly #options: ConnectionRulesOptions
   readonly #entries = new Entries()
   #socket: Socket | undefined
   #timer: Timer | undefined
   #phase: 'collecting' | 'running' | 'removing' | 'closed' = 'collecting'
-  /** What the program has not been sent. */
+  /** What remains to be sent to the agent. */
   #due: 'nothing' | 'changes' | 'everything' = 'everything'
-  /** Commits and removes of this connection: sent, and carried out. */
+  /**
+   * Number of `commit` and `remove` records sent on this connection, and number of those that the agent has applied.
+   */
   #sent = 0
   #done = 0
-  /** The program has left entries out, and does not know which. */
+  /** Whether the agent dropped entries because its table was full. It does not record which ones. */
   #isFull = false
-  /** Each waits for a number of `#done`; 0 stands for the next commit. */
+  /** Callers that wait for `#done` to reach a value. The value 0 stands for the next commit. */
   #waiting: { done: number; resolve: () => void }[] = []
-  /** The pending `count`, and how many of this connection were answered before it. */
+  /** The pending `count` request, and the number of earlier ones completed on this connection. */
   #count: PromiseWithResolvers<number | null> | null = null
   #countsDone = 0
 
@@ -73,14 +84,20 @@ export class ConnectionRules {
     this.#connect()
   }
 
-  /** Why the connections of some Service are not forwarded; null if no namespace has exceeded its limit. */
+  /**
+   * Returns a message that names a Service whose connections are not forwarded because its namespace exceeds its quota,
+   * or null if there is none.
+   */
   get limitation(): string | null {
     const [service] = this.#entries.overQuota
     if (service === undefined) return null
     return `the connections of ${service} are not forwarded, because its namespace needs more than ${MAX_ENTRIES_PER_NAMESPACE} entries for ports and addresses; delete Services that have many ports, and then change this one`
   }
 
-  /** Replaces what one Service needs; empty lists take it out. The cost does not depend on the number of Services. */
+  /**
+   * Replaces the forwarding entries of one Service. Empty lists remove the Service. The cost is independent of the
+   * number of Services.
+   */
   set(service: string, list: ConnectionList): void {
     if (!this.#entries.set(service, list)) return
     if (this.#due === 'nothing') {
@@ -91,7 +108,10 @@ export class ConnectionRules {
     if (this.#due === 'everything') this.#entries.takeChanges()
   }
 
-  /** Keeps the forwarding entries that a Service has now under the unused name `copy`, until `set` empties that name. */
+  /**
+   * Retains the current forwarding entries of a Service under the unused name `copy`, until `set` is called for that
+   * name with empty lists.
+   */
   retain(service: string, copy: string): void {
     this.#entries.retain(service, copy)
   }
@@ -107,21 +127,30 @@ export class ConnectionRules {
     return this.#count.promise
   }
 
-  /** Says that all Services were set. Until then the kernel keeps the rules of the speaker before. */
+  /**
+   * Starts sending entries to the agent. Call it once all Services have been set. Until then, the kernel keeps the
+   * rules of the previous speaker process.
+   */
   begin(): void {
     if (this.#phase !== 'collecting') return
     this.#phase = 'running'
     this.#send()
   }
 
-  /** Resolves when the program has answered to all that was set, or after `close`. Wait with a time limit. */
+  /**
+   * Resolves when the agent has acknowledged all entries set so far, or after `close`. Callers must apply their own
+   * timeout.
+   */
   written(): Promise<void> {
     const idle = this.#due === 'nothing'
     if (this.#phase === 'closed' || (idle && this.#done === this.#sent)) return Promise.resolve()
     return new Promise((resolve) => this.#waiting.push({ done: idle ? this.#sent : 0, resolve }))
   }
 
-  /** Deletes the tables, also before `begin`; nothing is written afterwards. Resolves like `written`. */
+  /**
+   * Deletes the nftables tables, even before `begin` was called, and stops all further writes. Resolves when the agent
+   * has acknowledged the removal, or after `close`.
+   */
   remove(): Promise<void> {
     if (this.#phase === 'closed') return Promise.resolve()
     this.#phase = 'removing'
@@ -130,7 +159,7 @@ export class ConnectionRules {
     return this.written()
   }
 
-  /** Closes the socket. The rules stay, and a program that was told to stop ends now. */
+  /** Closes the socket and leaves the rules in place. An agent that has already been asked to terminate exits now. */
   close(): void {
     this.#phase = 'closed'
     this.#timer?.cancel()
@@ -172,7 +201,10 @@ export class ConnectionRules {
     })
   }
 
-  /** One commit at a time: while the program hangs, changes replace each other here, and nothing piles up. */
+  /**
+   * Sends the pending changes, with at most one commit in flight. While the agent is stalled, newer changes replace
+   * older ones, so memory use stays bounded.
+   */
   #send(): void {
     if (this.#phase === 'collecting' || this.#phase === 'closed' || this.#due === 'nothing') return
     if (!this.#socket || this.#done < this.#sent) return

@@ -15,20 +15,26 @@ const asking = (node: number): ConnectionList => ({
   finds: [{ ip: ADDRESS, port: 80, ask: [ip(`10.0.0.${node}`)] }],
   rejects: [],
 })
-/** Kind, port, and the last byte of the first node to ask. */
+/** Formats a record as its kind, its port, and the last byte of its first target. */
 const brief = (record: Buffer) => `${record[0] === 2 ? 'put' : 'delete'} ${record.readUInt16BE(2)} ${record[23]}`
 const isIcmp = (record: Buffer) => record[1] === 128 + 4
 const summarize = (records: readonly Buffer[]) => records.filter((record) => !isIcmp(record)).map(brief)
 
 type Step = [service: string, list: ConnectionList]
 const CASES: [string, Step[], Step, changes: string[], all: string[]][] = [
-  ['a new Service', [], ['a', asking(1)], ['put 80 1'], ['put 80 1']],
-  ['an equal list', [['a', asking(1)]], ['a', asking(1)], [], ['put 80 1']],
-  ['another node', [['a', asking(1)]], ['a', asking(2)], ['put 80 2'], ['put 80 2']],
-  ['a Service goes', [['a', asking(1)]], ['a', NONE], ['delete 80 0'], []],
-  ['the reject rule instead', [['a', asking(1)]], ['a', REJECT], ['delete 80 0', 'put 0 0'], ['put 0 0']],
+  ['emits a put for a new Service', [], ['a', asking(1)], ['put 80 1'], ['put 80 1']],
+  ['emits nothing for an unchanged list', [['a', asking(1)]], ['a', asking(1)], [], ['put 80 1']],
+  ['emits a put when the target node changes', [['a', asking(1)]], ['a', asking(2)], ['put 80 2'], ['put 80 2']],
+  ['emits a delete when a Service is removed', [['a', asking(1)]], ['a', NONE], ['delete 80 0'], []],
   [
-    'one of two that share an address goes',
+    'replaces a forwarding entry with the reject rule',
+    [['a', asking(1)]],
+    ['a', REJECT],
+    ['delete 80 0', 'put 0 0'],
+    ['put 0 0'],
+  ],
+  [
+    'keeps the reject rule when one of two Services that share an address is removed',
     [
       ['a', REJECT],
       ['b', REJECT],
@@ -38,7 +44,7 @@ const CASES: [string, Step[], Step, changes: string[], all: string[]][] = [
     ['put 0 0'],
   ],
   [
-    'the Service that had the port goes late',
+    "keeps the new Service's entry when the previous owner of the port is removed later",
     [
       ['a', asking(1)],
       ['b', asking(2)],
@@ -49,7 +55,7 @@ const CASES: [string, Step[], Step, changes: string[], all: string[]][] = [
   ],
 ]
 for (const [name, before, step, changes, all] of CASES) {
-  test(`entries: ${name}`, () => {
+  test(`ForwardingEntryTable ${name}`, () => {
     const entries = new Entries()
     for (const earlier of before) entries.set(...earlier)
     entries.takeChanges()
@@ -58,7 +64,7 @@ for (const [name, before, step, changes, all] of CASES) {
   })
 }
 
-test('Entries adds one entry for the ICMP errors of an address, whatever its number of ports', () => {
+test('ForwardingEntryTable adds one entry for the ICMP errors of an address, regardless of its number of ports', () => {
   const entries = new Entries()
   entries.set('a', {
     finds: [80, 443].map((port) => ({ ip: ADDRESS, port, ask: [ip('10.0.0.2')] })),
@@ -69,7 +75,7 @@ test('Entries adds one entry for the ICMP errors of an address, whatever its num
   assert.deepEqual(entries.takeChanges().filter(isIcmp).map(brief), ['delete 0 0'])
 })
 
-test('Entries.retain keeps forwarding entries without the reject rule, and any Service takes precedence', () => {
+test('ForwardingEntryTable.retain keeps forwarding entries without the reject rule, and any Service takes precedence', () => {
   const entries = new Entries()
   entries.set('old', { ...asking(1), rejects: [ADDRESS] })
   entries.retain('old', 'copy')
@@ -82,7 +88,7 @@ test('Entries.retain keeps forwarding entries without the reject rule, and any S
   assert.deepEqual(entries.all(), [])
 })
 
-test('Entries replaces the entry of a port when it gets source ranges, and deletes each range and interface by its key', () => {
+test('ForwardingEntryTable replaces the entry of a port when it gets source ranges, and deletes each range and interface by its key', () => {
   const entries = new Entries()
   const [entry = assert.fail()] = asking(1).finds
   const set = (name: string, sourceRanges?: readonly Cidr[]) => {
@@ -100,17 +106,17 @@ test('Entries replaces the entry of a port when it gets source ranges, and delet
   assert.deepEqual(set('b'), ['0204 0a00 0', '0214 6200 0', '0344 0a01 16'])
 })
 
-test('a record is as drawn', () => {
+test('encodePut produces the documented 84-byte record layout', () => {
   const record = encodePut({ ip: ADDRESS, port: 443, ask: [ip('10.0.0.2')] })
   assert.equal(record.toString('hex'), `020401bb${'c0000201'.padEnd(32, '0')}${'0a000002'.padEnd(128, '0')}`)
 })
 
-test('a node of another family, or a fifth one, is a bug of the plan', () => {
+test('encodePut throws a RangeError for a target in another IP family or for more than four targets', () => {
   assert.throws(() => encodePut({ ip: ADDRESS, port: 80, ask: [ip('fd00::1')] }), RangeError)
   assert.throws(() => encodePut({ ip: ADDRESS, port: 80, ask: Array.from({ length: 5 }, () => ADDRESS) }), RangeError)
 })
 
-test('a report is as drawn; a short one, or one of another version, is none', () => {
+test('decodeAgentReport parses the documented layout and rejects short reports and other protocol versions', () => {
   const bytes = Buffer.from(
     `0300000200000003${['4', '5', '6', '7', '800000009'].map((n) => n.padStart(16, '0')).join('')}`,
     'hex',
@@ -127,7 +133,7 @@ const listFor = (host: number): ConnectionList => {
   return { finds: [80, 81].map((port) => ({ ip: address, port, ask: [ip('10.0.0.1')] })), rejects: [address] }
 }
 
-test('Entries: a namespace at its limit gets only rejects and no retained copies, and other namespaces are not affected', () => {
+test('ForwardingEntryTable keeps only reject rules and no retained copies for a namespace at its quota, without affecting other namespaces', () => {
   const entries = new Entries(10)
   for (const host of [1, 2, 3]) entries.set(`tenant/s${host}`, listFor(host))
   entries.set('bank/db', listFor(9))
@@ -139,14 +145,14 @@ test('Entries: a namespace at its limit gets only rejects and no retained copies
   assert.deepEqual([entries.size, entries.overQuota.size], [4 + 4 + 4, 0])
 })
 
-/** A list for one port of the address, with these roles of the interface `ext`. */
+/** Returns the rules for one port of the address, with the given roles for the interface `ext`. */
 const admitting = (port: number, roles: readonly AdmittedLink['role'][], ask = [ip('10.0.0.1')]): ConnectionList => ({
   finds: [{ ip: ADDRESS, port, ask, links: roles.map((role) => ({ name: 'ext', role })) }],
   rejects: [],
 })
 
 for (const role of ['asymmetric', 'transit'] as const) {
-  test(`Entries writes the role ${role} only while all lists that forward for the address have it`, () => {
+  test(`ForwardingEntryTable writes the interface role ${role} only while all Services that forward for the address have it`, () => {
     const key = entryKey(encodeLinkPut(ADDRESS, { name: 'ext', role }))
     const [loose, strict] = [admitting(80, [role]), admitting(81, ['ingress'])]
     const choices = [NONE, loose, strict, admitting(82, [role], [])]

@@ -13,21 +13,27 @@ import {
   isRejectPut,
 } from './codec.ts'
 
-/** Of both IP families together, with retained copies. Two namespaces at this limit leave room in the MOST_ENTRIES of a family. */
+/**
+ * Maximum number of forwarding entries per namespace, over both IP families and including retained copies. Two
+ * namespaces at this limit still fit within the agent's limit for one family.
+ */
 export const MAX_ENTRIES_PER_NAMESPACE = 60_000
 
 /**
- * The lists of all Services as records, and what has changed in them. Several Services may name the same entry: they
- * share an address, or one takes it from the other. The entry stays until the last of them gives it up.
+ * Holds the encoded forwarding entries of all Services and tracks their changes. Several Services may reference one
+ * entry, because they share an address or the address is moving between them. The entry remains until the last of them
+ * releases it.
  */
 export class Entries {
-  /** Service → its records, as latin1: a string needs less memory than a Buffer. */
+  /** Records by Service. They are stored as latin1 strings, which need less memory than Buffers. */
   readonly #lists = new Map<string, readonly string[]>()
-  /** Entry → the records that Services have for it. The last one counts. */
+  /** For each entry key, the records that Services have for it. The last record wins. */
   readonly #records = new Map<string, string[]>()
-  /** The names in `#lists` that `retain` has made. */
+  /** The names in `#lists` that were created by `retain`. */
   readonly #copies = new Set<string>()
-  /** By the key of an address's ICMP entry, its interface records with a loose reverse-path check. Most nodes have none. */
+  /**
+   * Interface records with a loose reverse-path check, by the key of their address's ICMP entry. Most nodes have none.
+   */
   readonly #looseRecords = new Map<string, readonly string[]>()
   readonly #changes = new Map<string, Buffer>()
   readonly #quota: TenantQuota
@@ -38,19 +44,19 @@ export class Entries {
     this.#quota = new TenantQuota(maxEntriesPerNamespace)
   }
 
-  /** The number of entries, of both families. */
+  /** Returns the number of entries in both IP families. */
   get size(): number {
     return this.#records.size
   }
 
-  /** The number of records that `takeChanges` would return. */
+  /** Returns the number of records that `takeChanges` would return. */
   get changed(): number {
     return this.#changes.size
   }
 
   /**
-   * Replaces the list of a Service. Returns whether the list differs from the one before. A list that would take its namespace
-   * beyond the limit keeps only its `rejects`, which prevent routing loops and are one for each address.
+   * Replaces the entries of a Service and returns whether they changed. If the namespace would exceed its quota, only
+   * the `rejects` are kept, because they prevent routing loops and need just one entry per address.
    */
   set(service: string, list: ConnectionList): boolean {
     const namespace = getTenant(service)
@@ -66,7 +72,7 @@ export class Entries {
     if (before.length === records.length && before.every((record, index) => record === records[index])) return false
     if (records.length === 0) this.#lists.delete(service)
     else this.#lists.set(service, records)
-    // A retained copy stands before the equal record of a Service, and must stay there when that Service goes.
+    // A retained copy precedes a Service's equal record, and must keep that position when the Service is removed.
     const find = (all: readonly string[], record: string) =>
       this.#copies.has(service) ? all.indexOf(record) : all.lastIndexOf(record)
     for (const record of before) this.#change(record, (all) => all.toSpliced(find(all, record), 1))
@@ -88,7 +94,7 @@ export class Entries {
     for (const record of records) this.#records.get(entryKey(Buffer.from(record, 'latin1')))?.unshift(record)
   }
 
-  /** Returns a `put` or `delete` for each entry that was touched since the last call, and forgets them. */
+  /** Returns a `put` or `delete` record for each entry modified since the last call, and clears the pending changes. */
   takeChanges(): Buffer[] {
     const changes = [...this.#changes.values()]
     this.#changes.clear()
@@ -102,8 +108,9 @@ export class Entries {
   }
 
   /**
-   * A loose check is safe only if every copy stays in the network in which the packet arrived. The kernel applies it to all
-   * ports of the address, so all lists with forwarding targets must have it. Each of those lists has one ICMP record.
+   * Returns whether every Service that forwards for an address allows the loose reverse-path check on an interface. The
+   * check is safe only if every copy stays in the network in which the packet arrived, and the kernel applies it to all
+   * ports of the address. Each list with forwarding targets has exactly one ICMP record, so the counts can be compared.
    */
   #isUnanimous(loosePut: Buffer): boolean {
     const count = this.#records.get(entryKey(loosePut))?.length
@@ -135,12 +142,12 @@ export class Entries {
 
 function encodeList({ finds, rejects }: ConnectionList): readonly string[] {
   const puts = [...finds, ...rejects.map((ip) => ({ ip, port: 0, ask: [] }))].map(encodePut)
-  // All ports of an address have the same targets, so any of them gives those of its ICMP errors.
+  // All ports of an address have the same targets, so any port can supply the targets for its ICMP errors.
   const byAddress = new Map(finds.map((entry) => [`${entry.ip.family} ${entry.ip.bits}`, entry]))
   for (const { ip, ask } of byAddress.values()) if (ask.length > 0) puts.push(encodeIcmpPut(ip, ask))
   for (const { ip, ask, links = [] } of byAddress.values()) {
     const linkPuts = links.map((link) => encodeLinkPut(ip, link))
-    // A list without targets says nothing about where copies go, so it must not relax the check for another list.
+    // A list without targets does not constrain where copies go, so it must not relax the check for another list.
     puts.push(...linkPuts.filter((put) => ask.length > 0 || !isLoosePut(put)))
   }
   for (const { ip, port, sourceRanges = [] } of finds) {

@@ -4,12 +4,15 @@ import { test } from 'node:test'
 import { parseIp } from '../lib/ip.ts'
 import { balancerCommands, balancerPortsIn } from './balancer-port.ts'
 
-/** As HAProxy 2.6 answers to `show servers state`. */
+/** Header line of the response to `show servers state` in HAProxy 2.6. */
 const COLUMNS =
   '# be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state srv_uweight srv_iweight srv_time_since_last_change srv_check_status srv_check_result srv_check_health srv_check_state srv_agent_state bk_f_forced_id srv_f_forced_id srv_fqdn srv_port srvrecord srv_use_ssl srv_check_port srv_check_addr srv_agent_addr srv_agent_port'
 const BITS = { used: 4, empty: 5, draining: 12 }
 
-/** `server address port weight use`, as in `active1 192.0.2.1 80 1 used`. */
+/**
+ * Formats a response to `show servers state`. Each slot is `server address port weight state`, as in `active1 192.0.2.1
+ * 80 1 used`.
+ */
 function answer(backend: string, ...places: readonly string[]): string {
   const lines = places.map((place, index) => {
     const [server, address, port, weight, use] = place.split(' ')
@@ -31,7 +34,10 @@ const FILLED = [
   'backup3 0.0.0.0 80 1 empty',
 ]
 
-/** `a70 c | b`: those that serve with their weights, then the backups. The address of b ends in 2. */
+/**
+ * Parses targets written as `a70 c | b`: serving clusters with their weights, then the backups. The address of cluster
+ * b ends in 2.
+ */
 function decided(text: string) {
   const [serving = '', backups = ''] = text.split('|').map((part) => part.trim())
   const targets = [serving, backups].flatMap((part, index) => {
@@ -46,7 +52,7 @@ function decided(text: string) {
 
 const CASES: readonly (readonly [name: string, places: readonly string[], targets: string, ...commands: string[]])[] = [
   [
-    'HAProxy has just started',
+    'buildHaproxyCommands enables all slots of a newly started HAProxy and disables the waiting slot',
     [...EMPTY, 'waiting 127.0.0.1 1 1 used'],
     'a | b c',
     'active1 addr 192.0.2.1 port 80',
@@ -57,9 +63,9 @@ const CASES: readonly (readonly [name: string, places: readonly string[], target
     'backup2 state ready',
     'waiting state maint',
   ],
-  ['it has all that was decided', FILLED, 'a | b c'],
+  ['buildHaproxyCommands returns no commands when the backend is up to date', FILLED, 'a | b c'],
   [
-    'the first cluster fails: it is taken out before anything else, and the first backup serves',
+    'buildHaproxyCommands disables a failed cluster first and then promotes the first backup',
     FILLED,
     'b | c a',
     'active1 state maint',
@@ -81,17 +87,27 @@ const CASES: readonly (readonly [name: string, places: readonly string[], target
     'backup1 addr 192.0.2.3 port 80',
     'backup1 health up',
   ],
-  ['weights that are too large for HAProxy keep their proportion', FILLED, 'a1000 | b c', 'active1 weight 256'],
   [
-    'the only cluster is replaced: the new one comes first',
+    "buildHaproxyCommands scales down weights above HAProxy's maximum of 256",
+    FILLED,
+    'a1000 | b c',
+    'active1 weight 256',
+  ],
+  [
+    'buildHaproxyCommands enables the new cluster before it disables the only active one',
     FILLED.filter((place) => place.startsWith('active')),
     'c |',
     'active3 addr 192.0.2.3 port 80',
     'active3 state ready',
     'active1 state maint',
   ],
-  ['somebody drains a place by hand', [FILLED[0]?.replace('used', 'draining') ?? ''], 'a |', 'active1 state ready'],
-  ['no address is known: everything stays', FILLED, '|'],
+  [
+    'buildHaproxyCommands re-enables a slot that an operator has drained',
+    [FILLED[0]?.replace('used', 'draining') ?? ''],
+    'a |',
+    'active1 state ready',
+  ],
+  ['buildHaproxyCommands leaves the backend unchanged when no address is known', FILLED, '|'],
 ]
 for (const [name, places, targets, ...commands] of CASES) {
   test(name, () => {
@@ -110,7 +126,7 @@ const NAMES: readonly (readonly [backend: string, service: string | undefined, t
   ['statistics', undefined],
 ]
 for (const [backend, service, targetPort] of NAMES) {
-  test(`the backend ${backend} leads to ${service}`, () => {
+  test(`parseHaproxyBackends maps the backend ${backend} to the GlobalService ${service}`, () => {
     const ports = balancerPortsIn(answer(backend, ...EMPTY))
     assert.deepEqual(
       ports?.map((port) => [port.service, port.targetPort]),
@@ -119,6 +135,6 @@ for (const [backend, service, targetPort] of NAMES) {
   })
 }
 
-test('what is no list of servers is none', () => {
+test('parseHaproxyBackends returns null for a response that is not a server state dump', () => {
   assert.equal(balancerPortsIn('Permission denied\n'), null)
 })

@@ -1,37 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A port of the balancer, which is HAProxy, and the clusters behind it. Its backend has places for servers: `active1` is for
- * the first member cluster, `active2` for the second, and `backup1` for the cluster that is tried first when no active one
- * answers. A place without a cluster is in maintenance. Clients of a new HAProxy wait in the place `waiting` until there is a
- * cluster. Our own cluster in a strict GlobalService has the place `own`, which HAProxy uses only until a deadline.
+ * Parses the state of HAProxy backends and builds the runtime API commands that point them at the serving clusters.
+ *
+ * Each port of the balancer has one backend with fixed server slots: `active1` is for the first member cluster,
+ * `active2` for the second, and `backup1` for the cluster that is tried first when no active server responds. A slot
+ * without a cluster is in maintenance. A newly started HAProxy queues clients in the slot `waiting` until a cluster is
+ * assigned. For a strict GlobalService, the local cluster has the slot `own`, which HAProxy uses only until a deadline.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { formatIp } from '../lib/ip.ts'
 import type { FleetOutcome } from './outcome-types.ts'
 import type { Target } from './targets.ts'
 
-/** What HAProxy has in one place. */
+/** Current state of one server slot in an HAProxy backend. */
 type Place = Readonly<{ server: string; ip: string; port: number; weight: number; isUsed: boolean }>
 
 export type BalancerPort = Readonly<{
-  /** The backend: `80:default:shop`, or `80:default:shop:8080` if the Service has another port in the clusters. */
+  /** Backend name: `80:default:shop`, or `80:default:shop:8080` if the Service port differs from the listening port. */
   name: string
   /** `namespace/name` of the GlobalService. */
   service: string
-  /** Of the Service in the clusters. */
+  /** Port of the Service in the member clusters. */
   targetPort: number
   places: readonly Place[]
 }>
 
-/** Where clients of a GlobalService are sent. */
+/** The member clusters of a GlobalService and the targets to which HAProxy should send its clients. */
 export type Destinations = Pick<FleetOutcome, 'members' | 'targets'>
 
-/** Bits of srv_admin_state that `state ready` clears: maintenance and draining, each by order of the socket. */
+/** Bits of srv_admin_state that `state ready` clears: maintenance and drain, both as forced through the runtime API. */
 const OUT_OF_USE = 0x01 | 0x08
-/** HAProxy takes no larger weight. */
+/** Maximum server weight that HAProxy accepts. */
 const MOST_WEIGHT = 256
 
-/** Reads the answer to `show servers state`. Null: it is something else. Backends with other names are left out. */
+/**
+ * Parses the response to HAProxy's `show servers state`. Skips backends whose names do not refer to a GlobalService.
+ * Returns null if the response is not a server state dump.
+ */
 export function balancerPortsIn(answer: string): readonly BalancerPort[] | null {
   const lines = answer.split('\n')
   const columns = lines
@@ -66,9 +71,11 @@ function portNamed(name: string): (BalancerPort & { places: Place[] }) | null {
 }
 
 /**
- * The commands that lead from what HAProxy has to what was decided. Nothing closes a connection. Clusters that serve no longer
- * are taken out first, so that nobody reaches them after the first client of another one; but not if they are all that there
- * is. Without targets, everything stays as it is.
+ * Returns the runtime API commands that move an HAProxy backend from its current state to the desired targets. No
+ * command closes a connection.
+ *
+ * Clusters that no longer serve are disabled first, so that no client reaches them once another cluster gets traffic.
+ * If they are the only enabled servers, they are disabled last. Without targets, the backend is left unchanged.
  */
 export function balancerCommands(
   { name, targetPort, places }: BalancerPort,
@@ -89,8 +96,8 @@ export function balancerCommands(
 }
 
 /**
- * The command that tells HAProxy until when it may use the place `own`; none if the GlobalService is not strict. HAProxy 2.6 takes
- * it only in experimental mode.
+ * Returns the HAProxy command that sets the deadline for using the slot `own`, or no command if the GlobalService is
+ * not strict. HAProxy 2.6 accepts `set var` only in experimental mode.
  */
 export function deadlineCommands({ name }: BalancerPort, { targets }: Destinations): readonly string[] {
   return targets.flatMap(({ untilSeconds }) =>
@@ -98,19 +105,19 @@ export function deadlineCommands({ name }: BalancerPort, { targets }: Destinatio
   )
 }
 
-/** The variable of HAProxy with the deadline of a backend, in seconds since 1970. */
+/** Returns the name of the HAProxy variable that stores a backend's deadline, in Unix seconds. */
 export function deadlineOf(backend: string): string {
   return `proc.until_${backend.split(':', 1)[0]}`
 }
 
 type Wanted = Readonly<{ ip: string; weight: number }>
 
-/** By the name of the place. */
+/** Assigns the targets to HAProxy server slots. Returns the desired address and weight, keyed by slot name. */
 function placesOf(members: readonly string[], targets: readonly Target[]): ReadonlyMap<string, Wanted> {
   const most = Math.max(...targets.map(({ weight }) => weight))
   const scaled = (weight: number) => (most > MOST_WEIGHT ? Math.ceil((weight * MOST_WEIGHT) / most) : weight)
   const own = targets.filter(({ untilSeconds }) => untilSeconds !== undefined)
-  // Kubernetes leads from here to our own Pods, even if another cluster announces the address.
+  // From inside this cluster, Kubernetes routes the address to the local Pods even if another cluster announces it.
   const usual = targets.filter(({ ips }) => !own.some((one) => isDeepStrictEqual(one.ips[0], ips[0])))
   const active = usual.filter(({ isServing }) => isServing)
   const backups = usual.filter(({ isServing }) => !isServing)
@@ -127,7 +134,7 @@ function fill(has: Place, { ip, port, weight }: Wanted & Readonly<{ port: number
   const isMoved = has.ip !== ip || has.port !== port
   return [
     ...(isMoved ? [`${server} addr ${ip} port ${port}`] : []),
-    // What the checks found out is about the cluster that was here before.
+    // HAProxy's health check results refer to the cluster that occupied this slot before.
     ...(isMoved && isUsed ? [`${server} health up`] : []),
     ...(has.weight === weight ? [] : [`${server} weight ${weight}`]),
     ...(isUsed ? [] : [`${server} state ready`]),

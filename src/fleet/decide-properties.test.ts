@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What others say must not harm our cluster: each of them may have been stolen. */
+/**
+ * Property tests: the statuses of remote clusters, any of which may be compromised, must not harm the local cluster's
+ * routes.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
@@ -35,7 +38,7 @@ const MEMBER = {
   ports: [80],
 }
 
-/** A status as the API server of a stolen cluster may have it, without its name. */
+/** Generates a status, without the cluster name, as the API server of a compromised cluster might return it. */
 const aStatus = fc.record({
   endpoints: fc.nat(2),
   drained: fc.boolean(),
@@ -55,7 +58,10 @@ const aStatus = fc.record({
     ),
   ),
 })
-/** What the others say at one moment, and what we see. Our own cluster does not see itself fail. */
+/**
+ * Generates the remote statuses and local probe results at one point in time. The local cluster never observes itself
+ * as down.
+ */
 const aMoment = fc.record({
   said: fc.dictionary(fc.constantFrom(...NAMES), aStatus),
   seen: fc.dictionary(fc.constantFrom(...NAMES), fc.constantFrom('up', 'down', 'unknown')),
@@ -68,7 +74,7 @@ type Moment = (typeof aStory extends fc.Arbitrary<infer Story extends readonly u
 
 type Place = Pick<FleetSituation, 'service' | 'self' | 'before'>
 
-/** Decides at each moment, in a healthy cluster. Only `speakers` are heard. */
+/** Evaluates the GlobalService at each step in a healthy cluster. Only the statuses of `readableClusters` are used. */
 function* outcomes(story: readonly Moment[], place: Place, speakers: readonly string[]): Generator<FleetOutcome> {
   const { service, self } = place
   let { before } = place
@@ -102,13 +108,13 @@ function* outcomes(story: readonly Moment[], place: Place, speakers: readonly st
 }
 
 for (const policy of ['all', 'failover', 'weighted'] as const) {
-  test(`${policy}: whatever others say about a healthy cluster, it announces as well as if they were silent`, () => {
+  test(`policy ${policy}: statuses of remote clusters never worsen the route rank of a healthy cluster`, () => {
     const property = fc.property(aStory, fc.constantFrom(...NAMES), (story, self) => {
       const place = { service: { ...SERVICE, policy }, self, before: null }
       const alone = outcomes(story, place, [])
       let hasSeenFailure = false
       for (const { route, choices, status } of outcomes(story, place, NAMES)) {
-        // It may stand in for one that it has seen fail.
+        // The cluster may take rank 0 to replace a cluster that it has observed as down.
         hasSeenFailure ||= [...status.report.sightings.values()].some(({ health }) => health === 'down')
         const rank: number = hasSeenFailure && status.report.rank === 0 ? 0 : 1 + NAMES.indexOf(self)
         assert.deepEqual(route, { announces: true, rank: policy === 'failover' ? rank : null })
@@ -126,7 +132,7 @@ const HOLDING = { route: { announces: true, rank: 1 }, fineSinceMs: new Map() } 
 const WAITING = { ...HOLDING, route: { announces: true, rank: 1 + NAMES.length } } as const
 
 for (const failbackMs of [60_000, 'manual'] as const) {
-  test(`failback ${failbackMs}: the first cluster keeps the traffic that it has, whatever others say`, () => {
+  test(`failback ${failbackMs}: the preferred cluster keeps its traffic regardless of remote statuses`, () => {
     const place = { service: { ...SERVICE, failbackMs }, self: 'a', before: HOLDING }
     const property = fc.property(aStory, (story) => {
       for (const { route } of outcomes(story, place, NAMES)) assert.deepEqual(route, HOLDING.route)
@@ -140,13 +146,13 @@ const aLie = (passedMs: number): Moment => {
   return { said: { c: SERVES }, seen: { b: 'up' }, own: 'up', isConnected: true, passedMs }
 }
 
-test('a later cluster that always says it has the traffic cannot keep the first one from taking it back', () => {
+test('a less preferred cluster that always claims to be active cannot prevent failback to the preferred cluster', () => {
   const place = { service: { ...SERVICE, failbackMs: 60_000 }, self: 'a', before: WAITING }
   const ranks = [...outcomes([0, 59_000, 7000].map(aLie), place, ['c'])].map(({ route }) => route)
   assert.deepEqual(ranks, [WAITING.route, WAITING.route, HOLDING.route])
 })
 
-test('names lead to a cluster that says it is the first one only when its turn comes', () => {
+test('DNS targets follow the order of spec.clusters even if a remote cluster reports a better rank', () => {
   const story = [{ ...aLie(0), said: { b: { ...SERVES, rank: 1 }, c: SERVES } }]
   const place = { service: { ...SERVICE, address: null }, self: 'd', before: null }
   const [outcome] = outcomes(story, place, ['b', 'c'])

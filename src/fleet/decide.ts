@@ -1,66 +1,80 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides with which rank our cluster announces the address of a GlobalService. Routers choose among what is announced, so
- * nobody has to agree, and no cluster withdraws its routes: if all others are lost, the worst one still serves.
+ * Computes the rank with which the local cluster announces the address of a GlobalService. Routers choose among the
+ * announced routes, so clusters need no consensus, and no cluster withdraws its routes: if all others are lost, the
+ * worst-ranked one still serves.
  *
- * If traffic returns to a preferred cluster at once, the rank of a cluster is its place in the order. Otherwise one cluster holds
- * the traffic: its rank is its place, and the ranks of all others come after the last place. If two clusters hold the traffic
- * because a link is cut, routers prefer the first of the two in the order. A cluster takes the traffic only some seconds after
- * it has lost the holder, and only if it knows that it is not cut off itself.
+ * With immediate failback, the rank of a cluster is its position in `spec.clusters`. Otherwise one cluster is active:
+ * its rank is its position, and the ranks of all others come after the last position. If a partition leaves two
+ * clusters active, routers prefer the one listed first. A cluster becomes active only several seconds after losing
+ * contact with the active cluster, and only if it knows that it is not isolated itself.
  *
- * Of two clusters without a witness, neither can know that. So the preferred one does not outrank a holder that it has lost. It
- * announces the backup rank, which wins only if the routes of the holder are really gone (`isBackingUp`).
+ * With two clusters and no witness, neither can know that. The preferred cluster therefore does not outrank an active
+ * peer that it has lost contact with. It announces the backup rank, which wins only if the peer's routes are really
+ * gone (`isBackingUp`).
  *
- * The first rank is kept free. A cluster that fails, and whose fleet controller or API server is gone, keeps its routes. Then
- * the next one takes this rank, and has the traffic.
+ * Rank 0 is reserved. A failing cluster whose fleet controller or API server is down keeps its routes. The next cluster
+ * then takes rank 0 to override them.
  */
 import type { FleetRoute } from '../model/fleet.ts'
 import { type FleetView, flawOf, isIsolated, type MemberFlaw } from './flaws.ts'
 import type { GlobalService } from './global-service.ts'
 
-/** Longer than a cluster needs to read what the others do when it comes back, or to notice that it is cut off. */
+/**
+ * Time to wait before trusting a changed view. It exceeds what a returning cluster needs to read the other clusters,
+ * and what a cluster needs to notice that it is isolated.
+ */
 const RETURN_MS = 5000
 
 export type FleetMemory = Readonly<{
   route: FleetRoute
-  /** By member: since when nothing speaks against it, on a monotonic clock. */
+  /** Monotonic time since which each member has been unimpaired, keyed by cluster. */
   fineSinceMs: ReadonlyMap<string, number>
-  /** By member, on the same clock. */
+  /** Last report of each member, with its time on the monotonic clock. */
   lastWords?: FleetView['lastWords']
-  /** When our cluster last reached nobody else; null: it always did. */
+  /** Monotonic time at which the local cluster was last isolated, or null if it never was. */
   isolatedMs?: number | null
-  /** `route` is what an earlier process left behind. */
+  /** Set if `route` was restored from the state that a previous process left behind. */
   isRestored?: true
 }>
 
-/** How good a choice a member is. `rank` is that of its routes, as last known; null: it has none, or nobody knows. */
+/**
+ * A member cluster as a candidate for traffic. `rank` is the last known rank of its routes, or null if it has no routes
+ * or its rank is unknown.
+ */
 export type Choice = Readonly<{ name: string; flaw: MemberFlaw; rank: number | null }>
 
 export type FleetDecision = FleetMemory &
   Readonly<{
-    /** All members in their order. */
+    /** All member clusters, in order of preference. */
     choices: readonly Choice[]
   }>
 
 export type FleetScene = Omit<FleetView, 'lastWords'> &
   Readonly<{
     service: Pick<GlobalService, 'policy' | 'failbackMs'>
-    /** By cluster: what it said before it was lost, and has not confirmed since. Its routes may still be so. */
+    /**
+     * Reports that clusters wrote before they became unreachable and have not confirmed since. Their routes may still
+     * match these reports.
+     */
     unconfirmed?: FleetView['reports']
-    /** The last decision; null: there was none. */
+    /** State from the previous decision, or null if there was none. */
     before: FleetMemory | null
-    /** On a monotonic clock. */
+    /** Current time on the monotonic clock. */
     nowMs: number
   }>
 
 type Ranked = FleetView & Pick<FleetScene, 'service'>
 
-/** A scene with all that follows from it for our own rank. */
+/** The ranking input together with the values derived from it that determine the local rank. */
 type Situation = FleetScene &
   FleetView &
   Readonly<{ others: readonly Choice[]; fineSinceMs: ReadonlyMap<string, number> }>
 
-/** Decides for our own cluster, which is a member and has a report. */
+/**
+ * Decides the route rank of the local cluster for one GlobalService. The local cluster must be a member and have an
+ * entry in `reports`.
+ */
 export function decide(scene: FleetScene): FleetDecision {
   const { self, before, nowMs } = scene
   const view = { ...scene, lastWords: lastWordsIn(scene) }
@@ -87,12 +101,15 @@ function lastWordsIn({ reports, unconfirmed, before, nowMs }: FleetScene): Fleet
   return new Map([...(before?.lastWords ?? []), ...heard])
 }
 
-/** All members in their order, with the rank that our own cluster had so far. */
+/**
+ * Returns all member clusters in order of preference, with their impairment and last known rank. The local cluster has
+ * its previous rank.
+ */
 export function choicesOf(view: Ranked): readonly Choice[] {
   return view.members.map((name) => ({ name, flaw: flawOf(name, view), rank: knownRank(name, view) }))
 }
 
-/** The blocks of ranks: each has one for every place in the order. */
+/** Tiers of route ranks, best first. Each tier has one rank for each position in `spec.clusters`. */
 const BLOCKS = { holding: 0, waiting: 1, drained: 2, failing: 3 } as const
 
 function rankIn(
@@ -104,12 +121,15 @@ function rankIn(
   return 1 + BLOCKS[block] * members.length + place
 }
 
-/** Rank of a cluster that should not serve: all that members have is lower. */
+/**
+ * Returns the route rank for a cluster that should not serve. It is worse (higher) than any rank that a member can
+ * have.
+ */
 export function lastRank(members: readonly string[]): number {
   return 1 + Object.keys(BLOCKS).length * members.length
 }
 
-/** Null: our cluster announces like all others. */
+/** Returns the route rank of the local cluster, or null if it announces without a rank, like all other clusters. */
 function rankOf(flaw: MemberFlaw, situation: Situation): number | null {
   const { service, self } = situation
   const isBad = flaw === 'failing' || (flaw === 'drained' && !isHandingOver(situation))
@@ -125,17 +145,17 @@ function isPairWithoutWitness({ members, hasWitness }: Situation): boolean {
 }
 
 /**
- * The rank by which the preferred cluster of a pair says that it serves if the other one is gone. It is the rank that it would have
- * if it were drained: worse than that of a healthy peer, and better than that of a drained or failing one.
+ * Returns the rank with which the preferred cluster of a pair serves only if its peer is gone. It equals its rank when
+ * drained: worse than that of a healthy peer, and better than that of a drained or failing peer.
  */
 function computeBackupRank(situation: Situation): number {
   return rankIn('drained', situation.members[0] ?? '', situation)
 }
 
 /**
- * Whether our cluster is the preferred one of a pair without a witness, and has lost a peer that may still have the traffic.
- * `hasTurn`: by the usual rules it would take the traffic now. It goes on until it reads the peer again, so that a peer that
- * restarts sees the backup rank, and leaves the traffic here.
+ * Returns whether the local cluster is the preferred one of a pair without a witness and has lost contact with a peer
+ * that may still be active. `shouldBeActive` is true if the regular rules would make it active now. The backup rank
+ * stays until the peer is readable again, so that a restarting peer sees it and leaves the traffic here.
  */
 function isBackingUp(hasTurn: boolean, situation: Situation): boolean {
   const { service, self, members, reports, others, before, fineSinceMs, nowMs } = situation
@@ -148,10 +168,13 @@ function isBackingUp(hasTurn: boolean, situation: Situation): boolean {
   return peer.flaw === 'unknown' ? hasTurn || wasBackingUp : wasBackingUp && !hasTurn
 }
 
-/** A drained cluster keeps the traffic until another one has it, or it would take it back when its drain ends at once. */
+/**
+ * Returns whether a drained cluster must stay active until another cluster has taken over. Otherwise a very short drain
+ * would end with the traffic in the same cluster.
+ */
 function isHandingOver(situation: Situation): boolean {
   const { service, members, before, others } = situation
-  // A peer with the backup rank would wait for us for as long as the partition lasts.
+  // A peer with the backup rank would wait for this cluster for as long as the partition lasts.
   if (isPairWithoutWitness(situation) && others.some(({ flaw }) => flaw === 'unknown')) return false
   const hadIt = before?.route.announces === true && isHeldAt(before.route.rank, members)
   return (
@@ -160,21 +183,22 @@ function isHandingOver(situation: Situation): boolean {
 }
 
 /**
- * Whether a better route than ours leads to a cluster that fails and cannot change it. The best of the others that can do
- * something takes over, and stays until that cluster is seen to serve.
+ * Returns whether the local cluster must take rank 0 because a better route leads to a failing cluster that cannot
+ * update its rank. The best remaining cluster that can act takes over, and keeps rank 0 until the failing cluster is
+ * observed to serve again.
  */
 function isStandIn(rank: number, situation: Situation): boolean {
   const { service, self, reports, others, lastWords, before } = situation
   const stoodIn = before?.route.announces === true && before.route.rank === 0
   const seesFail = (by: string, name: string) => reports.get(by)?.sightings.get(name)?.health === 'down'
-  // When its API server is back, its speakers may learn of its new rank half a minute later than we do.
+  // After its API server recovers, its speakers may learn the new rank up to 30 s later than this controller does.
   const isLate = (name: string) => stoodIn && seesFail(self, name)
   const lastOf = (name: string) =>
     (isLate(name) ? null : lastWords.get(name)?.rank) ?? rankIn('holding', name, situation)
   const better = others
     .map((other) => ({ ...other, last: lastOf(other.name) }))
     .filter(({ name, last }) => last < rank && lastWords.get(name)?.rank !== null)
-  // Only what we see ourselves counts: another cluster may lie about it.
+  // Only local observations are trusted, because a remote cluster may report false ones.
   const isStuck = ({ name, flaw }: Choice) =>
     isLate(name) ||
     (!reports.has(name) && (seesFail(self, name) || (stoodIn && (flaw !== null || service.failbackMs !== 0))))
@@ -184,7 +208,10 @@ function isStandIn(rank: number, situation: Situation): boolean {
   })
 }
 
-/** A cluster that cannot be reached keeps its routes, if it is still there. */
+/**
+ * Returns the last known route rank of a member, or null if it has none or it is unknown. An unreachable cluster keeps
+ * its routes as long as it is running.
+ */
 function knownRank(member: string, view: Ranked): number | null {
   const report = view.reports.get(member)
   if (report) return report.endpoints === 0 ? null : report.rank
@@ -194,7 +221,10 @@ function knownRank(member: string, view: Ranked): number | null {
   return view.lastWords.get(member)?.rank ?? rankIn(failbackMs === 0 ? 'holding' : 'waiting', member, view)
 }
 
-/** When links are cut, we notice that we have lost the holder, that it is down, and that we are isolated in any order. */
+/**
+ * Returns whether neither the active cluster was lost nor the local cluster was isolated within STABILIZATION_MS.
+ * During a partition, the loss of contact, the failed probes and the isolation are detected in any order.
+ */
 function knowsOthers({ members, reports, lastWords, nowMs, ...view }: Situation): boolean {
   const isRecent = (atMs: number | null) => atMs !== null && nowMs - atMs < RETURN_MS
   const hasLostHolder = [...lastWords].some(([name, { rank, atMs }]) => {
@@ -211,7 +241,10 @@ function isHeldAt(rank: number | null, members: readonly string[]): boolean {
   return rank !== null && rank <= members.length
 }
 
-/** Whether our cluster takes or keeps the traffic. Nothing may speak against it, and one cluster holds it at a time. */
+/**
+ * Returns whether the local cluster should become or stay the active cluster. It must be unimpaired, and only one
+ * cluster is active at a time.
+ */
 function holds(situation: Situation): boolean {
   const { service, self, members, before, nowMs, others, fineSinceMs } = situation
   if (!fineSinceMs.has(self)) return false
@@ -221,14 +254,14 @@ function holds(situation: Situation): boolean {
   const isFineFor = (name: string, ms: number) => nowMs - (fineSinceMs.get(name) ?? nowMs) >= ms
   const { failbackMs } = service
   if (!before?.route.announces || !isHeldAt(before.route.rank, members)) {
-    // Who has it in our place gives way at the failback, or lies.
+    // Once failback is due, a cluster that still claims to be active is either about to yield or reporting falsely.
     const isDue = failbackMs !== 'manual' && isFineFor(self, failbackMs + RETURN_MS)
     return (holders.length === 0 || isDue) && preferred.length === 0 && knowsOthers(situation)
   }
   const isBackup = ({ name, flaw, rank }: Choice) =>
     flaw === null && isPreferred(name) && rank === computeBackupRank(situation)
   if (before.isRestored && isPairWithoutWitness(situation) && others.some(isBackup)) return false
-  // Two hold it after a link was cut, or when a lost cluster comes back, which then gives way.
+  // Two clusters are active after a partition, or when a lost cluster returns. The returning cluster yields.
   if (holders.some(({ name }) => before.isRestored || (isPreferred(name) && isFineFor(name, RETURN_MS)))) return false
   return failbackMs === 'manual' || !preferred.some((name) => isFineFor(name, failbackMs))
 }

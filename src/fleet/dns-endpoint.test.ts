@@ -6,11 +6,11 @@ import { type DnsRecord, recordsOf } from './dns-endpoint.ts'
 import type { FleetOutcome } from './outcome-types.ts'
 
 type Scene = Readonly<{
-  /** The clusters that can be reached, and our own, which is the last one. */
+  /** The readable clusters, separated by spaces. The last one is the local cluster. */
   heard: string
   members?: string
   hostnames?: readonly string[]
-  /** By cluster: its addresses. Those of the first that `serving` names are published. */
+  /** Addresses by cluster. Those of the clusters in `serving` are published. */
   addresses?: Readonly<Record<string, string>>
   serving?: string
   isConnected?: boolean
@@ -38,7 +38,7 @@ function lineOf({ dnsName, recordTTL, recordType, targets }: DnsRecord): string 
   return `${dnsName} ${recordTTL} ${recordType} ${targets.join(',')}`
 }
 
-/** The records in one line; `null` if what is written stays. */
+/** Returns the records on one line, or null if the existing records are kept. */
 function written({ heard, members = 'a b c', hostnames = ['shop.example.com'], ...scene }: Scene): string | null {
   const { addresses = BOTH, serving = 'a', isConnected = true, hasWitness = false } = scene
   const report = {
@@ -64,18 +64,42 @@ function written({ heard, members = 'a b c', hostnames = ['shop.example.com'], .
 const A = 'shop.example.com 10 A 192.0.2.1; shop.example.com 10 AAAA 2001:db8::1'
 
 const CASES: readonly (readonly [string, Scene, string | null])[] = [
-  ['the first cluster writes', { heard: 'b c a' }, A],
-  ['the others do not', { heard: 'a c b' }, ''],
-  ['the next one writes when the first cannot be reached', { heard: 'c b' }, A],
-  ['a cluster that is no member never writes', { heard: 'd', members: 'a b' }, ''],
-  ['one of three that reaches nobody does not write', { heard: 'a', isConnected: false }, ''],
-  ['one of two that reaches nobody writes', { heard: 'b', members: 'a b', isConnected: false }, A],
-  ['nor the witness: it does not', { heard: 'b', members: 'a b', isConnected: false, hasWitness: true }, ''],
-  ['a GlobalService without names', { heard: 'b a', hostnames: [] }, ''],
-  ['no cluster holds the Leases of a strict GlobalService', { heard: 'b a', serving: '' }, null],
-  ['no address is known', { heard: 'b a', addresses: {} }, null],
+  ['buildDnsEndpointRecords returns the records in the first member cluster', { heard: 'b c a' }, A],
+  ['buildDnsEndpointRecords returns no records in the other member clusters', { heard: 'a c b' }, ''],
+  ['buildDnsEndpointRecords makes the second cluster the writer when the first is unreachable', { heard: 'c b' }, A],
+  ['buildDnsEndpointRecords returns no records in a non-member cluster', { heard: 'd', members: 'a b' }, ''],
   [
-    'several clusters serve several names',
+    'buildDnsEndpointRecords returns no records in an isolated cluster of three',
+    { heard: 'a', isConnected: false },
+    '',
+  ],
+  [
+    'buildDnsEndpointRecords returns the records in an isolated cluster of two without a witness',
+    { heard: 'b', members: 'a b', isConnected: false },
+    A,
+  ],
+  [
+    'buildDnsEndpointRecords returns no records in a cluster of two that cannot reach the witness either',
+    { heard: 'b', members: 'a b', isConnected: false, hasWitness: true },
+    '',
+  ],
+  [
+    'buildDnsEndpointRecords returns no records for a GlobalService without hostnames',
+    { heard: 'b a', hostnames: [] },
+    '',
+  ],
+  [
+    'buildDnsEndpointRecords keeps the existing records when no cluster holds the Leases of a strict GlobalService',
+    { heard: 'b a', serving: '' },
+    null,
+  ],
+  [
+    'buildDnsEndpointRecords keeps the existing records when no address is known',
+    { heard: 'b a', addresses: {} },
+    null,
+  ],
+  [
+    'buildDnsEndpointRecords lists all serving clusters under each hostname',
     {
       heard: 'a',
       hostnames: ['x.example.com', 'y.example.com'],
@@ -85,17 +109,17 @@ const CASES: readonly (readonly [string, Scene, string | null])[] = [
     'x.example.com 10 A 192.0.2.1,192.0.2.2; y.example.com 10 A 192.0.2.1,192.0.2.2',
   ],
   [
-    'clusters with one address for all',
+    'buildDnsEndpointRecords lists an address that clusters share only once',
     { heard: 'a', addresses: { a: '192.0.2.1', b: '192.0.2.1' }, serving: 'a b' },
     'shop.example.com 10 A 192.0.2.1',
   ],
   [
-    'only some clusters have IPv6',
+    'buildDnsEndpointRecords omits AAAA records when only some clusters have IPv6',
     { heard: 'a', addresses: { a: '192.0.2.1 2001:db8::1', b: '192.0.2.2' } },
     'shop.example.com 10 A 192.0.2.1',
   ],
   [
-    'clusters have nothing in common',
+    "buildDnsEndpointRecords uses the serving cluster's IP family when the clusters have none in common",
     { heard: 'a', addresses: { a: '192.0.2.1', b: '2001:db8::2' }, serving: 'b' },
     'shop.example.com 10 AAAA 2001:db8::2',
   ],

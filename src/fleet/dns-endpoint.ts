@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What ExternalDNS writes for a GlobalService. It lets one record have one writer, so one cluster writes: the first member
- * whose fleet controller runs. docs/dev/decisions/0023-names-and-balancers.md says what happens when it changes.
+ * Computes the DNS records that ExternalDNS publishes for a GlobalService. ExternalDNS allows one owner per record, so
+ * only one cluster writes them: the first member whose fleet controller is running.
+ * docs/dev/decisions/0023-names-and-balancers.md describes what happens when the writer changes.
  */
 import { formatIp } from '../lib/ip.ts'
 import { RECORD_TYPES } from './name-servers.ts'
@@ -18,13 +19,17 @@ export type DnsRecord = Readonly<{
 type Decided = Pick<FleetOutcome, 'members' | 'reports' | 'service' | 'targets'> &
   Readonly<{ status: Pick<FleetOutcome['status'], 'report'> }>
 
-/** The records that our cluster writes: none if another one does. Null: no address serves, so what is written stays. */
+/**
+ * Returns the DNSEndpoint records that the local cluster writes for a GlobalService, or an empty list if another
+ * cluster is the writer. Returns null if no target is serving, in which case the existing records are kept.
+ */
 export function recordsOf(outcome: Decided, hasWitness: boolean): readonly DnsRecord[] | null {
   const { service, targets } = outcome
   if (service.hostnames.length === 0 || !isWriter(outcome, hasWitness)) return []
   if (!targets.some(({ isServing }) => isServing)) return null
   const has = ({ ips }: (typeof targets)[number], wanted: string) => ips.some(({ family }) => family === wanted)
-  // ExternalDNS must not delete records here. So a type that only some clusters have would stay when they are lost.
+  // ExternalDNS is not allowed to delete records here, so a record type that only some clusters have would remain after
+  // those clusters are lost.
   const common = RECORD_TYPES.filter(([family]) => targets.every((target) => has(target, family)))
   return (common.length > 0 ? common : RECORD_TYPES).flatMap(([family, recordType]) => {
     const serving = targets.filter(({ isServing }) => isServing).flatMap(({ ips }) => ips)
@@ -35,7 +40,10 @@ export function recordsOf(outcome: Decided, hasWitness: boolean): readonly DnsRe
   })
 }
 
-/** One of two clusters without a witness cannot know whether it is cut off, and writes. */
+/**
+ * Returns whether the local cluster writes the DNS records. With two clusters and no witness, a cluster cannot tell
+ * whether it is isolated, so it writes.
+ */
 function isWriter({ members, reports, status: { report } }: Decided, hasWitness: boolean): boolean {
   const isCutOff = !report.isConnected && (hasWitness || members.length > 2)
   return !isCutOff && members.find((cluster) => reports.has(cluster)) === report.cluster

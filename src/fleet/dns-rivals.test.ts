@@ -12,33 +12,45 @@ function service(annotations: Readonly<Record<string, string>>): KubeObject {
   return { apiVersion: 'v1', kind: 'Service', metadata }
 }
 
-/** The prefix that ExternalDNS reads, the annotations of the Service, and what is said. */
+/**
+ * Each case has a name, the prefix that ExternalDNS reads, the annotations of the Service, and the expected message.
+ */
 const ANNOTATIONS: readonly (readonly [string, string, Readonly<Record<string, string>>, RegExp | null])[] = [
-  ['no annotation', NEW, {}, null],
-  ['another name', NEW, { [`${NEW}hostname`]: 'www.example.com' }, null],
+  ['accepts a Service without annotations', NEW, {}, null],
+  ['accepts an annotation with a different hostname', NEW, { [`${NEW}hostname`]: 'www.example.com' }, null],
   [
-    'the same name',
+    'reports an annotation that duplicates a hostname',
     NEW,
     { [`${NEW}hostname`]: 'www.example.com, Shop.example.com.' },
     /^the annotation external-dns\.k/,
   ],
   [
-    'the same name, for an old version',
+    'reports a duplicate hostname under the legacy prefix if ExternalDNS reads that prefix',
     OLD,
     { [`${OLD}hostname`]: 'shop.example.com' },
     /^the annotation external-dns\.a/,
   ],
-  ['the same name, ignored', NEW, { [`${OLD}hostname`]: 'shop.example.com' }, null],
   [
-    'another name, ignored',
+    'accepts a duplicate hostname in an annotation that ExternalDNS ignores',
+    NEW,
+    { [`${OLD}hostname`]: 'shop.example.com' },
+    null,
+  ],
+  [
+    'reports a hostname that is lost because ExternalDNS ignores the legacy prefix',
     NEW,
     { [`${OLD}hostname`]: 'www.example.com' },
     /ignores external-dns\.alpha.+ www\.example/,
   ],
-  ['another name, too new', OLD, { [`${NEW}hostname`]: 'www.example.com' }, /ignores external-dns\.kubernetes/],
+  [
+    'reports a hostname that is lost because an old ExternalDNS ignores the new prefix',
+    OLD,
+    { [`${NEW}hostname`]: 'www.example.com' },
+    /ignores external-dns\.kubernetes/,
+  ],
 ]
 for (const [name, prefix, annotations, expected] of ANNOTATIONS) {
-  test(`the annotation of the Service has ${name}`, () => {
+  test(`checkHostnameAnnotations ${name}`, () => {
     const problem = annotationProblem(GLOBAL, service(annotations), prefix)
     if (expected === null) assert.equal(problem, null)
     else assert.match(problem?.message ?? '', expected)
@@ -49,7 +61,7 @@ function endpoint(name: string, labels: object, dnsName: string): FoundEndpoint 
   return foundEndpoint({ metadata: { namespace: 'default', name, labels }, spec: { endpoints: [{ dnsName }] } })
 }
 
-test('a DNSEndpoint of somebody else with the same name is found', () => {
+test('checkDnsEndpointConflict reports an unmanaged DNSEndpoint with the same hostname', () => {
   const ours = endpoint('metallb-shop', { 'fleet.metallb.io/global-service': 'shop' }, 'shop.example.com')
   const other = endpoint('web', {}, 'www.example.com')
   assert.equal(endpointProblem(GLOBAL, rivalsIn([ours, other])), null)
@@ -57,7 +69,7 @@ test('a DNSEndpoint of somebody else with the same name is found', () => {
   assert.match(endpointProblem(GLOBAL, rivalsIn([ours, other, rival]))?.message ?? '', /^DNSEndpoint default\/old has/)
 })
 
-test('endpointProblem: does not name the DNSEndpoint of another namespace', () => {
+test('checkDnsEndpointConflict does not reveal the name of a DNSEndpoint in another namespace', () => {
   const rival = { ...endpoint('secret', {}, 'shop.example.com'), namespace: 'secret' }
   assert.match(endpointProblem(GLOBAL, rivalsIn([rival]))?.message ?? '', /^a DNSEndpoint of another namespace has/)
 })

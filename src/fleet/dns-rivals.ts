@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds what else makes ExternalDNS write the names of a GlobalService, and names that it does not write. */
+/**
+ * Detects other ExternalDNS sources that publish the hostnames of a GlobalService, and hostname annotations that
+ * ExternalDNS ignores.
+ */
 
 import type { KubeObject } from '../lib/object.ts'
 import { fieldAt, listAt, textAt } from '../lib/unchecked.ts'
@@ -7,24 +10,34 @@ import { describeObject } from '../model/tenancy.ts'
 import type { GlobalService } from './global-service.ts'
 import type { ServiceProblem } from './service-problems.ts'
 
-/** On our DNSEndpoints: the name of the GlobalService. ExternalDNS can select them by it. */
+/**
+ * Label on managed DNSEndpoints whose value is the name of their GlobalService. ExternalDNS can use it in a label
+ * filter.
+ */
 export const GLOBAL_SERVICE_LABEL = 'fleet.metallb.io/global-service'
 
-/** A DNSEndpoint of our cluster. */
+/** The fields of a DNSEndpoint in the local cluster that the fleet controller uses. */
 export type FoundEndpoint = Readonly<{
   namespace: string
   name: string
-  /** The GlobalService that it was made for, `namespace/name`; null: somebody else made it. */
+  /**
+   * `namespace/name` of the GlobalService for which it was created, or null if it is not managed by the fleet
+   * controller.
+   */
   owner: string | null
   records: readonly unknown[]
-  /** ExternalDNS has read this version of it. */
+  /** Whether ExternalDNS has processed this generation (`status.observedGeneration`). */
   isRead: boolean
 }>
 
-/** What the annotations of ExternalDNS begin with: since version 0.22, and before. */
+/** Annotation prefixes of ExternalDNS: since version 0.22, and before it. */
 const PREFIXES = ['external-dns.kubernetes.io/', 'external-dns.alpha.kubernetes.io/'] as const
 
-/** The Service of our own cluster may have names, too. ExternalDNS reads only annotations with `prefix`. */
+/**
+ * Checks the ExternalDNS hostname annotations on the local Service of a GlobalService. Returns a problem if an
+ * annotation duplicates one of `spec.hostnames`, or if ExternalDNS ignores it because it reads only annotations with
+ * `prefix`.
+ */
 export function annotationProblem(
   { hostnames }: Pick<GlobalService, 'hostnames'>,
   service: KubeObject | null,
@@ -48,7 +61,7 @@ export function annotationProblem(
   return null
 }
 
-/** By hostname: the DNSEndpoint of somebody else that has it. */
+/** Indexes the DNSEndpoints that the fleet controller does not manage by hostname. */
 export function rivalsIn(found: readonly FoundEndpoint[]): ReadonlyMap<string, FoundEndpoint> {
   const rivals = found.filter(({ owner }) => owner === null)
   return new Map(
@@ -56,7 +69,7 @@ export function rivalsIn(found: readonly FoundEndpoint[]): ReadonlyMap<string, F
   )
 }
 
-/** Whether a DNSEndpoint of somebody else has one of the names. */
+/** Returns a problem if an unmanaged DNSEndpoint publishes one of the GlobalService's hostnames, or null. */
 export function endpointProblem(
   { key, hostnames }: Pick<GlobalService, 'hostnames'> & Readonly<{ key: string }>,
   rivals: ReadonlyMap<string, FoundEndpoint>,
@@ -69,7 +82,7 @@ export function endpointProblem(
   return { code: 'hostnameWrittenTwice', message }
 }
 
-/** Reads a DNSEndpoint as the API server has it. */
+/** Parses a DNSEndpoint object as returned by the API server. */
 export function foundEndpoint(object: unknown): FoundEndpoint {
   const [namespace, name] = [textAt(object, 'metadata', 'namespace'), textAt(object, 'metadata', 'name')]
   const owner = textAt(object, 'metadata', 'labels', GLOBAL_SERVICE_LABEL)

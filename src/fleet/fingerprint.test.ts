@@ -16,29 +16,34 @@ function of(fields: object) {
   return fingerprintsOf({ apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata, spec })
 }
 
-/** Name, fields here, fields there, and what differs. */
+/** Each case has a name, the local spec fields, the remote spec fields, and the paths that are expected to differ. */
 const CASES: readonly (readonly [string, object, object, string])[] = [
-  ['the same spec', {}, {}, ''],
-  ['defaults that are written out', {}, { ttl: '10s', failback: 'immediate', healthCheck: { tcp: {}, fails: 3 } }, ''],
-  ['the default weight', WEIGHTED, { ...WEIGHTED, clusters: [{ ...A, weight: 1 }, B] }, ''],
-  ['other words for the same', { ttl: '1m', address: '2001:db8::1' }, { ttl: '60s', address: '2001:DB8:0::1' }, ''],
-  ['fields of a newer release', {}, { colour: 'blue', healthCheck: { tcp: { colour: 'blue' } } }, ''],
-  ['another order', {}, { clusters: [B, A] }, 'spec.clusters'],
-  ['another weight', WEIGHTED, { ...WEIGHTED, clusters: [{ ...A, weight: 2 }, B] }, 'spec.clusters'],
-  ['another address', { address: '192.0.2.1' }, { address: '192.0.2.2' }, 'spec.address'],
-  ['another probe', {}, { healthCheck: { tcp: { port: 81 } } }, 'spec.healthCheck'],
-  ['fields with a unit', {}, { ttl: '5s', failback: '5m' }, 'spec.ttl spec.failback'],
-  ['an error there', {}, { policy: 'nearest' }, 'spec'],
-  ['an error here', { policy: 'nearest' }, {}, 'spec'],
-  ['the same error in both', { policy: 'nearest' }, { policy: 'nearest' }, ''],
-  ['more than any valid spec has', {}, { colour: 'x'.repeat(50_000) }, 'spec'],
+  ['identical specs', {}, {}, ''],
+  ['explicit default values', {}, { ttl: '10s', failback: 'immediate', healthCheck: { tcp: {}, fails: 3 } }, ''],
+  ['an explicit default weight', WEIGHTED, { ...WEIGHTED, clusters: [{ ...A, weight: 1 }, B] }, ''],
+  [
+    'different spellings of the same values',
+    { ttl: '1m', address: '2001:db8::1' },
+    { ttl: '60s', address: '2001:DB8:0::1' },
+    '',
+  ],
+  ['unknown fields of a newer release', {}, { colour: 'blue', healthCheck: { tcp: { colour: 'blue' } } }, ''],
+  ['a different cluster order', {}, { clusters: [B, A] }, 'spec.clusters'],
+  ['a different weight', WEIGHTED, { ...WEIGHTED, clusters: [{ ...A, weight: 2 }, B] }, 'spec.clusters'],
+  ['a different address', { address: '192.0.2.1' }, { address: '192.0.2.2' }, 'spec.address'],
+  ['a different health check', {}, { healthCheck: { tcp: { port: 81 } } }, 'spec.healthCheck'],
+  ['different duration fields', {}, { ttl: '5s', failback: '5m' }, 'spec.ttl spec.failback'],
+  ['an invalid remote spec', {}, { policy: 'nearest' }, 'spec'],
+  ['an invalid local spec', { policy: 'nearest' }, {}, 'spec'],
+  ['two identical invalid specs', { policy: 'nearest' }, { policy: 'nearest' }, ''],
+  ['an oversized remote spec', {}, { colour: 'x'.repeat(50_000) }, 'spec'],
 ]
 for (const [name, ours, theirs, expected] of CASES) {
-  test(`${name}: ${expected || 'nothing'} differs`, () => {
+  test(`diffSpecFingerprints reports ${expected || 'nothing'} for ${name}`, () => {
     assert.equal(differences(of(ours), of(theirs)).join(' '), expected)
   })
 }
 
-test('the API server adds no defaults to a spec: releases that compare specs as they are written would see them differ', () => {
+test('the GlobalService CRD declares no defaults, which releases that compare raw specs would report as a mismatch', () => {
   assert.doesNotMatch(readFileSync(CRD, 'utf8'), /^\s*default:/m)
 })

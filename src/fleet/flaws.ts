@@ -1,36 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How good a choice a member is, from what it says itself and what all clusters see of it. Routes, names and balancers use
- * this one order. Missing knowledge makes a member a later choice. It never denies a name, and never takes a route away.
+ * Classifies how fit a member cluster is to receive traffic, based on its report and on the probes of all clusters.
+ * Routes, DNS and balancers all use this order. Missing information lowers a member's priority, but never causes
+ * NXDOMAIN or withdraws a route.
  */
 import type { ClusterReport } from './report.ts'
 
 /**
- * What speaks against a member, the worst last. Null: it serves, and somebody has seen that lately, if only the cluster
- * itself. `unknown`: it cannot be reached, and nobody else sees it.
+ * Reasons to avoid a member cluster, ordered from best to worst. Null means that it can serve, as recently observed by
+ * at least the cluster itself. `unknown` means that it is unreachable and no other cluster observes it.
  */
 export const FLAWS = [null, 'drained', 'unknown', 'failing', 'withoutEndpoints'] as const
 export type MemberFlaw = (typeof FLAWS)[number]
 
-/** What a cluster said when it was last read. */
+/** The rank and drain state that a cluster reported when it was last read, with the monotonic time of that read. */
 export type LastWord = Pick<ClusterReport, 'rank' | 'isDrained'> & Readonly<{ atMs: number }>
 
 export type FleetView = Readonly<{
-  /** The name of our own cluster. */
+  /** Name of the local cluster. */
   self: string
   /** All member clusters, in order of preference. */
   members: readonly string[]
-  /** By cluster: what it says; only clusters that can be reached, and our own. */
+  /** Current reports of the local cluster and of the reachable remote clusters, keyed by cluster. */
   reports: ReadonlyMap<string, ClusterReport>
-  /** By cluster; also of those that cannot be reached any more. */
+  /** Last report of each cluster, including clusters that are no longer reachable. */
   lastWords: ReadonlyMap<string, LastWord>
-  /** Whether this fleet has a witness: an address outside all clusters. */
+  /** Whether the fleet has a witness: an address outside all clusters that is probed to detect isolation. */
   hasWitness: boolean
 }>
 
 /**
- * What speaks against a member. What the member says of itself counts, unless all other clusters that see the member see it
- * fail: it may be wrong or stolen. Their names and balancers then lead elsewhere. The member still decides about its own routes.
+ * Returns the impairment of a member cluster, or null if it is healthy. The member's report is trusted unless all other
+ * clusters that observe it see it fail, because it may be mistaken or compromised. Their DNS servers and balancers then
+ * send clients elsewhere. The member still controls its routes.
  */
 export function flawOf(member: string, { self, reports, lastWords }: FleetView): MemberFlaw {
   const report = reports.get(member)
@@ -40,14 +42,17 @@ export function flawOf(member: string, { self, reports, lastWords }: FleetView):
   const others = [...reports].filter(([name]) => name !== member)
   const seen = others.flatMap(([, { sightings }]) => sightings.get(member)?.health ?? [])
   const known = seen.filter((health) => health !== 'unknown')
-  // After a restart, we need not wait for more probes of our own if the first one agrees with all others.
+  // After a restart, the local cluster need not wait for more probes if its first probe agrees with all other clusters.
   const isOpen = member !== self || (own?.health === 'unknown' && own.why !== '')
   if (isOpen && known.length > 0 && known.every((health) => health === 'down')) return 'failing'
   if (!report && known.length === 0) return 'unknown'
   return (report ?? lastWords.get(member))?.isDrained ? 'drained' : null
 }
 
-/** Whether our cluster reaches nobody else, and may be the one that is cut off. Of two without a witness, nobody can tell. */
+/**
+ * Returns whether the local cluster reaches no other cluster or witness and may be the isolated side of a partition.
+ * Always false for two clusters without a witness, where this cannot be determined.
+ */
 export function isIsolated({ self, members, reports, hasWitness }: FleetView): boolean {
   const isConnected = reports.get(self)?.isConnected ?? true
   return !isConnected && (members.length > 2 || (members.length === 2 && hasWitness))

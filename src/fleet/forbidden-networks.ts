@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The only list of networks to which neither a remote cluster nor a stolen controller token may direct traffic. The fleet
- * controller applies it to health checks, DNS and the balancer (named-addresses.ts). `make generate` turns it into the pattern
- * of the chart's ValidatingAdmissionPolicy (tools/emit-forbidden-pattern.ts).
+ * The single list of networks to which neither a remote cluster nor a stolen controller token may direct traffic. The
+ * fleet controller applies it to health checks, DNS and the balancer (address-allowlist.ts). `make generate` turns it
+ * into the pattern of the chart's ValidatingAdmissionPolicy (tools/emit-forbidden-pattern.ts).
  */
 
 /**
- * Maps a CIDR (RFC 6890) to the end of the sentence "192.0.2.1 is". IPv6 addresses that embed an IPv4 address may lead to any
- * IPv4 address: IPv4-mapped and NAT64 in ::/8 (RFC 4291, 6052), Teredo (RFC 4380) and 6to4 (RFC 3056).
+ * Maps each forbidden CIDR (RFC 6890) to a description that completes the phrase "192.0.2.1 is". IPv6 addresses that
+ * embed an IPv4 address are included because they can reach any IPv4 address: IPv4-mapped and NAT64 in ::/8 (RFC 4291,
+ * 6052), Teredo (RFC 4380) and 6to4 (RFC 3056).
  */
 export const FORBIDDEN_NETWORKS: Readonly<Record<string, string>> = {
   '0.0.0.0/8': 'reserved',
@@ -21,7 +22,7 @@ export const FORBIDDEN_NETWORKS: Readonly<Record<string, string>> = {
   '2002::/16': 'a 6to4 address',
   'fe80::/10': 'link-local',
   'ff00::/8': 'a multicast address',
-  // Where clouds give credentials to whoever asks, beside link-local addresses.
+  // Cloud metadata servers outside the link-local ranges. They hand out credentials without authentication.
   '100.100.100.200/32': 'a metadata server',
   '168.63.129.16/32': 'a metadata server',
   'fd00:ec2::/32': 'a metadata server',

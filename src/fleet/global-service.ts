@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A GlobalService as the rest of the program sees it: valid, and with its defaults. */
+/** Types of a validated GlobalService with its defaults applied. */
 import type { Ip } from '../lib/ip.ts'
 
 /**
- * How a member is probed. `port` is a port of its Service; null: the first one, or for HTTPS 443 if the Service has it. `host`
- * is the name that the request asks for; null: it names the probed address.
+ * The request with which a member cluster is probed. `port` is a port of its Service; null selects the first port, or
+ * 443 for HTTPS if the Service has it. `host` is the hostname to request; null uses the probed address.
  */
 export type HealthProbe =
   | Readonly<{ type: 'http' | 'https'; path: string; host: string | null; port: number | null }>
@@ -14,33 +14,39 @@ export type HealthCheck = Readonly<{
   probe: HealthProbe
   intervalMs: number
   timeoutMs: number
-  /** Good probes in a row until a member is up. */
+  /** Number of consecutive successful probes after which a member is up. */
   passes: number
-  /** Bad probes in a row until it is down. */
+  /** Number of consecutive failed probes after which a member is down. */
   fails: number
 }>
 
 export type GlobalService = Readonly<{
   namespace: string
   name: string
-  /** Milliseconds since 1970; 0 (oldest) without metadata.creationTimestamp. */
+  /** Creation time in Unix milliseconds, or 0 (oldest) if metadata.creationTimestamp is missing. */
   createdMs: number
-  /** Null: each cluster has an address of its own. */
+  /** Address that all clusters announce, or null if each cluster has a separate address. */
   address: Ip | null
-  /** Names that are answered with the addresses of the clusters that serve, in lower case. */
+  /** Lower-case hostnames that resolve to the addresses of the serving clusters. */
   hostnames: readonly string[]
-  /** For how long a resolver keeps such an answer. */
+  /** TTL of the DNS records for `hostnames`. */
   ttlSeconds: number
-  /** In order of preference; null: all clusters that are known here. */
+  /** Member clusters in order of preference, or null for all known clusters. */
   clusters: readonly string[] | null
-  /** `all`: every cluster serves alike. `weighted`: by `weights`. `failover`: the first that can serve. */
+  /**
+   * Traffic policy. `all`: every cluster serves equally. `weighted`: in proportion to `weights`. `failover`: the first
+   * cluster that can serve.
+   */
   policy: 'all' | 'failover' | 'weighted'
-  /** By cluster; 1 for those that are missing. A cluster with 0 serves only when no other one can. */
+  /** Traffic weight by cluster; the default is 1. A cluster with weight 0 serves only when no other cluster can. */
   weights: ReadonlyMap<string, number>
-  /** Null: a member is up as long as it has ready endpoints. */
+  /** Active health check, or null if a member is up whenever it has ready endpoints. */
   healthCheck: HealthCheck | null
-  /** When traffic returns to a preferred cluster: after it was up for so many ms, or only when somebody moves it. */
+  /**
+   * Time in ms for which a preferred cluster must be up before traffic returns to it, or 'manual' if only an operator
+   * moves it back.
+   */
   failbackMs: number | 'manual'
-  /** At most one cluster serves (strict.ts). Only with the policy `failover`. */
+  /** Whether at most one cluster may serve (single-active.ts). Requires the policy `failover`. */
   isStrict: boolean
 }>

@@ -5,31 +5,49 @@ import { shareHostnames } from './hostnames.ts'
 
 const SETUP = { zones: ['lb.example.com', 'eu.lb.example.com'], nameServers: [{ cluster: 'a', ips: [] }] }
 
-/** Name, the hostnames of each GlobalService with its age, who has which name in which zone, and the codes. */
+/**
+ * Each case has a name, the creation time and hostnames of each GlobalService, the expected owners, and the expected
+ * problem codes.
+ */
 const CASES: readonly (readonly [string, Readonly<Record<string, readonly [number, string]>>, string, string])[] = [
-  ['a name', { 'd/x': [1, 'shop.lb.example.com'] }, 'shop.lb.example.com: d/x', ''],
   [
-    'the zone itself, and a wildcard',
+    'assignHostnames assigns a hostname to the only GlobalService that claims it',
+    { 'd/x': [1, 'shop.lb.example.com'] },
+    'shop.lb.example.com: d/x',
+    '',
+  ],
+  [
+    'assignHostnames accepts the zone apex and a wildcard',
     { 'd/x': [1, 'lb.example.com *.lb.example.com'] },
     'lb.example.com: d/x, *.lb.example.com: d/x',
     '',
   ],
-  ['the closest zone has the name', { 'd/x': [1, 'shop.eu.lb.example.com'] }, 'shop.eu.lb.example.com: d/x in eu', ''],
   [
-    'the older one keeps the name',
+    'assignHostnames puts a hostname in the most specific zone',
+    { 'd/x': [1, 'shop.eu.lb.example.com'] },
+    'shop.eu.lb.example.com: d/x in eu',
+    '',
+  ],
+  [
+    'assignHostnames gives a conflicting hostname to the older GlobalService',
     { 'd/new': [2, 'shop.lb.example.com new.lb.example.com'], 'd/old': [1, 'shop.lb.example.com'] },
     'shop.lb.example.com: d/old, new.lb.example.com: d/new',
     'd/new hostnameTaken',
   ],
   [
-    'of two that are as old, the first by name',
+    'assignHostnames breaks a tie in age by name',
     { 'd/y': [1, 'shop.lb.example.com'], 'd/x': [1, 'shop.lb.example.com'] },
     'shop.lb.example.com: d/x',
     'd/y hostnameTaken',
   ],
-  ['the name of a name server', { 'd/x': [1, 'ns-a.lb.example.com'] }, '', 'd/x hostnameTaken'],
   [
-    'a name in no zone; the others count',
+    'assignHostnames rejects the hostname of a name server',
+    { 'd/x': [1, 'ns-a.lb.example.com'] },
+    '',
+    'd/x hostnameTaken',
+  ],
+  [
+    'assignHostnames reports hostnames outside all zones and still assigns the others',
     { 'd/x': [1, 'shop.example.com lb.example.com.org shop.lb.example.com'] },
     'shop.lb.example.com: d/x',
     'd/x hostnameInNoZone',
@@ -49,7 +67,7 @@ for (const [name, claims, expected, codes] of CASES) {
   })
 }
 
-test('what is wrong says what to do', () => {
+test('assignHostnames includes a remediation in each problem message', () => {
   const claims = new Map([
     ['d/new', { createdMs: 2, hostnames: ['shop.lb.example.com'] }],
     ['d/old', { createdMs: 1, hostnames: ['shop.lb.example.com'] }],
@@ -66,7 +84,7 @@ test('what is wrong says what to do', () => {
   )
 })
 
-test('shareHostnames: a problem does not name the GlobalService of another namespace', () => {
+test('assignHostnames does not reveal the name of a GlobalService in another namespace', () => {
   const claims = new Map([
     ['d/new', { createdMs: 2, hostnames: ['shop.lb.example.com'] }],
     ['dd/secret', { createdMs: 1, hostnames: ['shop.lb.example.com'] }],

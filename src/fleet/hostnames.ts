@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which GlobalService has which name, and in which zone the name is. */
+/** Assigns each hostname to one GlobalService and to the DNS zone that contains it. */
 import { describeObject } from '../model/tenancy.ts'
 import { type DnsSetup, hostOf } from './name-servers.ts'
 import type { ServiceProblem } from './service-problems.ts'
 
 export type HostnameClaim = Readonly<{ createdMs: number; hostnames: readonly string[] }>
 export type Hostnames = Readonly<{
-  /** By zone, then by hostname: the GlobalService that has it. */
+  /** `namespace/name` of the owning GlobalService, keyed by zone and then by hostname. */
   owners: ReadonlyMap<string, ReadonlyMap<string, string>>
-  /** By GlobalService: what keeps one of its names from being answered. */
+  /** The first problem that prevents one of a GlobalService's hostnames from being served, keyed by GlobalService. */
   problems: ReadonlyMap<string, ServiceProblem>
 }>
 
-/** Takes the GlobalServices by `namespace/name`. The oldest has a name that several ask for. */
+/**
+ * Assigns hostnames to zones and to GlobalServices, which are keyed by `namespace/name`. If several GlobalServices
+ * claim a hostname, the oldest one wins.
+ */
 export function shareHostnames(claims: ReadonlyMap<string, HostnameClaim>, setup: DnsSetup): Hostnames {
   const owners = new Map(setup.zones.map((zone) => [zone, new Map<string, string>()]))
   const problems = new Map<string, ServiceProblem>()
@@ -30,9 +33,9 @@ export function shareHostnames(claims: ReadonlyMap<string, HostnameClaim>, setup
   return { owners, problems }
 }
 
-/** By hostname: the GlobalService that has it, whatever its zone. */
+/** Returns the oldest GlobalService that claims each hostname, regardless of zones. */
 export function ownersOf(claims: ReadonlyMap<string, HostnameClaim>): ReadonlyMap<string, string> {
-  // Of several entries for a name, the last one counts.
+  // A Map keeps the last entry for a key, so the oldest claim must come last.
   const entries = [...claims].toSorted(byAge).toReversed()
   return new Map(entries.flatMap(([key, { hostnames }]) => hostnames.map((hostname) => [hostname, key] as const)))
 }
@@ -43,13 +46,16 @@ function byAge([key, a]: Entry, [otherKey, b]: Entry): number {
   return a.createdMs - b.createdMs || (key < otherKey ? -1 : 1)
 }
 
-/** The closest zone that contains the name. */
+/** Returns the most specific DNS zone that contains the hostname, or undefined if none does. */
 export function zoneOf(hostname: string, zones: readonly string[]): string | undefined {
   const around = zones.filter((zone) => hostname === zone || hostname.endsWith(`.${zone}`))
   return around.toSorted((a, b) => b.length - a.length)[0]
 }
 
-/** The problem of the GlobalService `key` with a name that `owner` has; null: the name is free. `servers` are the names of DNS servers. */
+/**
+ * Returns a problem for the GlobalService `key` if the hostname belongs to the GlobalService `owner` or is one of the
+ * name server hostnames in `servers`. Returns null if the hostname is free.
+ */
 export function takenProblem(
   hostname: string,
   { key, owner }: Readonly<{ key: string; owner: string | undefined }>,

@@ -13,7 +13,7 @@ const SETUP = {
   ],
 }
 
-test('the parent zone gets the names of the servers, and their addresses', () => {
+test('buildDelegationRecords returns an NS record and glue records for each name server', () => {
   assert.deepEqual(delegationOf('lb.example.com', SETUP), [
     'lb.example.com. 3600 IN NS ns-a.lb.example.com.',
     'lb.example.com. 3600 IN NS ns-b.lb.example.com.',
@@ -23,14 +23,14 @@ test('the parent zone gets the names of the servers, and their addresses', () =>
   ])
 })
 
-test('CoreDNS asks the server of its own cluster first', () => {
+test("formatCoreDnsForwardBlock lists the local cluster's name server first", () => {
   assert.match(
     forwardBlockOf('lb.example.com', SETUP, 'b'),
     /^lb\.example\.com:53 \{[^]* 198\.51\.100\.53 192\.0\.2\.53 2001:db8::53 \{/,
   )
 })
 
-test('a cluster that has joined adds one address of each family, and changes nothing that the flags say', () => {
+test('mergeJoinedNameServers adds one address per family for a joined cluster and keeps the configured servers unchanged', () => {
   const told = { b: '192.0.2.66', c: '203.0.113.53,2001:db8:c::53', d: '192.0.2.1,192.0.2.2,::1', e: '', f: "'x" }
   assert.deepEqual(
     withJoined(SETUP.nameServers, new Map(Object.entries(told)), () => true),
@@ -42,7 +42,7 @@ test('a cluster that has joined adds one address of each family, and changes not
   )
 })
 
-test('a name of a cluster that no machine may have', () => {
+test('formatNameServerHostname replaces invalid characters and truncates the label to 63 characters', () => {
   assert.equal(hostOf({ cluster: 'Frankfurt_1.dc', ips: [] }, 'lb.example.com'), 'ns-frankfurt-1-dc.lb.example.com')
   assert.equal(hostOf({ cluster: 'a'.repeat(63), ips: [] }, 'lb'), `ns-${'a'.repeat(60)}.lb`)
 })

@@ -1,31 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The DNS servers of all clusters, and what others have to know to reach them. */
+/**
+ * Describes the authoritative DNS servers of all clusters, and builds the delegation and forwarding configuration that
+ * points to them.
+ */
 import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
 
-/** The DNS server of a cluster. */
+/** The authoritative DNS server of one cluster. */
 export type NameServer = Readonly<{ cluster: string; ips: readonly Ip[] }>
 export type DnsSetup = Readonly<{
-  /** Names such as `lb.example.com`. */
+  /** Zones that the DNS servers are authoritative for, such as `lb.example.com`. */
   zones: readonly string[]
   nameServers: readonly NameServer[]
 }>
 
-/** Of records with addresses. */
+/** DNS address record type for each IP family. */
 export const RECORD_TYPES = [
   ['ipv4', 'A'],
   ['ipv6', 'AAAA'],
 ] as const
 
-/** For how long resolvers keep who answers for a zone, in seconds. */
+/** TTL of the NS, glue and SOA records of a zone, in seconds. */
 export const NAME_SERVER_TTL_SECONDS = 3600
 
-/** RFC 1035, section 2.3.4. */
+/** Maximum length of a DNS label in characters (RFC 1035 §2.3.4). */
 const LONGEST_LABEL = 63
 
 /**
- * The name servers of the flags, and then those of other clusters that have joined since. `told` has, by cluster, addresses with
- * commas between them. The cluster itself has named them, so only the first of each family counts, and only if
- * `isAllowed` accepts it for that cluster.
+ * Returns the name servers configured by flags, followed by those of clusters that have joined since. `advertised` maps
+ * each cluster to a comma-separated list of addresses. The remote cluster supplied them, so only the first address of
+ * each family is used, and only if `isAllowed` accepts it for that cluster.
  */
 export function withJoined(
   known: readonly NameServer[],
@@ -42,13 +45,19 @@ export function withJoined(
   return [...known, ...joined]
 }
 
-/** Such as `ns-a.lb.example.com`. Names of clusters may have characters that names of machines must not have. */
+/**
+ * Returns the hostname of a cluster's name server in a zone, such as `ns-a.lb.example.com`. Replaces characters of the
+ * cluster name that are invalid in hostnames.
+ */
 export function hostOf({ cluster }: NameServer, zone: string): string {
   const label = `ns-${cluster.toLowerCase().replaceAll(/[^a-z\d]+/g, '-')}`
   return `${label.slice(0, LONGEST_LABEL)}.${zone}`
 }
 
-/** The lines by which the parent zone leads to our name servers, as in a zone file (RFC 1035, section 5). */
+/**
+ * Returns the NS and glue records with which the parent zone delegates a zone to the fleet's name servers, in zone file
+ * format (RFC 1035 §5).
+ */
 export function delegationOf(zone: string, { nameServers }: DnsSetup): readonly string[] {
   const names = nameServers.map((server) => line(zone, 'NS', `${hostOf(server, zone)}.`))
   const glue = nameServers.flatMap((server) =>
@@ -61,7 +70,10 @@ function line(name: string, type: string, value: string): string {
   return `${name}. ${NAME_SERVER_TTL_SECONDS} IN ${type} ${value}`
 }
 
-/** A server block for the Corefile of CoreDNS, which asks the name server of cluster `self` first. */
+/**
+ * Returns a CoreDNS server block that forwards a zone to the fleet's name servers, trying the server of cluster `self`
+ * first.
+ */
 export function forwardBlockOf(zone: string, { nameServers }: DnsSetup, self: string): string {
   const ownFirst = nameServers.toSorted((a, b) => Number(b.cluster === self) - Number(a.cluster === self))
   const ips = ownFirst.flatMap((server) => server.ips.map(formatIp))

@@ -32,7 +32,7 @@ function borders(services = '', nodes = ''): Borders {
   }
 }
 
-/** Returns which of these addresses count as that of its Service, and as a place to probe. */
+/** Returns which of these addresses are allowed as Service addresses and which as probe addresses. */
 function counted(text: string, rules: Borders, shared = '') {
   const addresses = ips(text)
   const places = addresses.map((ip) => (ip.family === 'ipv4' ? `${formatIp(ip)}:80` : `[${formatIp(ip)}]:80`))
@@ -40,7 +40,7 @@ function counted(text: string, rules: Borders, shared = '') {
   return { ...admitted, addresses: admitted.addresses.map(formatIp).join(' '), places: admitted.places.join(' ') }
 }
 
-/** What a stolen cluster names, and what our status says of it. */
+/** Addresses that a compromised cluster might report, each with the description expected in the status. */
 const REFUSED: readonly (readonly [string, string])[] = [
   ['127.0.0.9', 'a loopback address'],
   ['::ffff:127.0.0.9', 'a loopback address'],
@@ -68,41 +68,51 @@ const REFUSED: readonly (readonly [string, string])[] = [
   ['192.0.2.105', 'in our pool lan'],
 ]
 for (const [address, what] of REFUSED) {
-  test(`another cluster may not name ${address}, which is ${what}`, () => {
+  test(`filterAllowedAddresses rejects ${address}, which is ${what}`, () => {
     const { refused, ...others } = counted(address, borders())
     assert.deepEqual(others, { addresses: '', places: '' })
     assert.ok(refused?.message.includes(`, which is ${what}, so nothing is sent there; if it is right, add it to `))
     const wide = counted(address, borders('0.0.0.0/0 ::/0', '0.0.0.0/0 ::/0'))
-    assert.deepEqual([wide.addresses, wide.places], ['', ''], 'a wide network does not mean it')
+    assert.deepEqual([wide.addresses, wide.places], ['', ''], 'a wider allowed network must not cover the address')
     const [text = ''] = ips(address).map((ip) => `${formatIp(ip)}/${ip.family === 'ipv4' ? 32 : 128}`)
-    assert.equal(counted(address, borders(text)).refused, null, 'our administrator has the last word')
+    assert.equal(
+      counted(address, borders(text)).refused,
+      null,
+      'an explicit allowlist entry must override the protection',
+    )
   })
 }
 
-/** Name, what is named, the values for this cluster, what counts as an address, and as a place to probe. */
+/** Each case has a name, the reported addresses, the allowlist, and the expected Service and probe addresses. */
 const CASES: readonly (readonly [string, string, Borders, string, string])[] = [
   [
-    'without values, anything else counts',
+    'filterAllowedAddresses allows any unprotected address if no network is configured',
     '10.0.0.2 203.0.113.9',
     borders(),
     '10.0.0.2 203.0.113.9',
     '10.0.0.2:80 203.0.113.9:80',
   ],
   [
-    'with a network, nothing else does',
+    'filterAllowedAddresses allows only the configured Service network',
     '10.0.0.2 203.0.113.9',
     borders('203.0.113.0/24'),
     '203.0.113.9',
     '203.0.113.9:80',
   ],
   [
-    'health checks also go to its nodes',
+    "filterAllowedAddresses allows the cluster's node network for health checks only",
     '10.0.0.2 203.0.113.9 8.8.8.8',
     borders('203.0.113.0/24', '10.0.0.0/24'),
     '203.0.113.9',
     '10.0.0.2:80 203.0.113.9:80',
   ],
-  ['but not to ours in the same network', '10.0.0.1', borders('203.0.113.0/24', '10.0.0.0/24'), '', ''],
+  [
+    'filterAllowedAddresses rejects a local Node address inside the remote node network',
+    '10.0.0.1',
+    borders('203.0.113.0/24', '10.0.0.0/24'),
+    '',
+    '',
+  ],
 ]
 for (const [name, address, rules, addresses, places] of CASES) {
   test(name, () => {
@@ -111,7 +121,7 @@ for (const [name, address, rules, addresses, places] of CASES) {
   })
 }
 
-test('an address that all clusters share is in a pool of ours, too', () => {
+test('filterAllowedAddresses allows an address in a local pool if the clusters share it', () => {
   const { addresses, places, refused } = counted('192.0.2.7 192.0.2.8', borders(), '192.0.2.7')
   assert.deepEqual([addresses, places], ['192.0.2.7', ''])
   assert.match(
@@ -121,7 +131,7 @@ test('an address that all clusters share is in a pool of ours, too', () => {
 })
 
 for (const [address, what] of REFUSED.filter(([, network]) => !network.includes('our pool'))) {
-  test(`admit refuses ${address}, which is ${what}, even if spec.address names it`, () => {
+  test(`filterAllowedAddresses rejects ${address}, which is ${what}, even if it is the shared spec.address`, () => {
     assert.equal(counted(address, borders(), address).addresses, '')
   })
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Which addresses another cluster may name. We send health checks there, and clients by names and balancers. The cluster may be
- * stolen, so it cannot send them to ourselves, nor anywhere but where our administrator says that its Services are.
+ * Restricts the addresses that a remote cluster may report. Health checks, DNS and the balancer send traffic to them.
+ * The cluster may be compromised, so it must not be able to direct that traffic into the local cluster or outside the
+ * networks that the administrator has configured for it.
  */
 import { formatIp, type Ip, sameIp } from '../lib/ip.ts'
 import { type Cidr, type Range, rangeOf } from '../lib/prefix.ts'
@@ -10,32 +11,38 @@ import type { MemberProblem } from './problems.ts'
 import { ipOf } from './report.ts'
 
 export type NamedAddresses = Readonly<{
-  /** Where it is to be probed: `ip:port`, IPv6 in brackets. */
+  /** Addresses at which the cluster is probed, as `ip:port` with IPv6 in brackets. */
   places: readonly string[]
-  /** Of its Service. */
+  /** Load balancer addresses of the cluster's Service. */
   addresses: readonly Ip[]
 }>
 
-/** A network in which a cluster with this name has addresses, as our administrator says. */
+/** A network that the administrator has configured for the cluster with this name. */
 type ClusterNetwork = Readonly<{ name: string; value: Cidr }>
 
 export type Borders = Readonly<{
-  /** Where Services may be. Those of a cluster that is missing here: anywhere but `around`. */
+  /**
+   * Networks that may contain Service addresses. A cluster without an entry may use any address outside the protected
+   * networks.
+   */
   services: readonly ClusterNetwork[]
-  /** Where nodes are. Health checks may go there, too. */
+  /** Networks of the clusters' nodes. Health checks may also be sent there. */
   nodes: readonly ClusterNetwork[]
-  /** The networks that contain an address and are ours, or that nobody may name. */
+  /** Returns the local and forbidden networks that contain an address. */
   around(ip: Ip): readonly OwnNetwork[]
 }>
 
 type Named = NamedAddresses &
   Readonly<{
     cluster: string
-    /** Addresses that it has in common with our own Service. They never come from a remote spec. */
+    /** Addresses that the cluster may share with the local Service. They never come from a remote spec. */
     shared: readonly Ip[]
   }>
 
-/** Returns what counts of the addresses that a cluster names, and what is wrong with the others. */
+/**
+ * Filters the Service and probe addresses that a remote cluster reports through the allowlist. Returns the allowed
+ * addresses, and a problem that describes the first rejected one.
+ */
 export function admit(
   { cluster, places, addresses, shared }: Named,
   { services, nodes, around }: Borders,
@@ -43,11 +50,13 @@ export function admit(
   const rangesIn = (networks: Borders['nodes']) =>
     networks.flatMap(({ name, value }) => (name === cluster ? rangeOf(value) : []))
   const [allowed, probed] = [rangesIn(services), rangesIn(nodes)]
-  // A wide network does not include narrower ones of ours: who allows 10.0.0.0/8 does not mean our Pods.
+  // An allowed network does not cover narrower protected networks: allowing 10.0.0.0/8 is not meant to include the
+  // local Pods.
   const isIn = (ranges: readonly Range[], ip: Ip) =>
     ranges.some((one) => contains(one, ip) && around(ip).every(({ range }) => sizeOf(one) <= sizeOf(range)))
   const mayServe = (ip: Ip) => (allowed.length > 0 ? isIn(allowed, ip) : around(ip).length === 0)
-  // A shared address is in one of our pools. Sharing excuses nothing else, such as a cluster IP or a metadata server.
+  // A shared address is in a local pool. Sharing exempts no other protected network, such as cluster IPs or a metadata
+  // server.
   const isShared = (ip: Ip) => shared.some((one) => sameIp(one, ip)) && around(ip).every(({ isPool }) => isPool)
   const isAddress = (ip: Ip) => mayServe(ip) || isShared(ip)
   const isPlace = (place: string) => {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Input and result types of the decision that one cluster makes about one GlobalService. */
+/** Defines the input and result types for evaluating one GlobalService in one cluster. */
 import type { Ip } from '../lib/ip.ts'
 import type { FleetRoute } from '../model/fleet.ts'
 import type { Choice, FleetDecision, FleetMemory } from './decide.ts'
@@ -9,7 +9,7 @@ import type { ClusterReport, FleetStatus } from './report.ts'
 import type { ServiceProblem } from './service-problems.ts'
 import type { Target } from './targets.ts'
 
-/** The input of the decision about one GlobalService. */
+/** The input for evaluating one GlobalService: its spec and the observed state of all member clusters. */
 export type FleetSituation = Readonly<{
   service: GlobalService
   self: string
@@ -23,7 +23,7 @@ export type FleetSituation = Readonly<{
   said: ReadonlyMap<string, FleetStatus>
   /** The last statuses of members that became unreachable and have not reported since. */
   unconfirmed?: FleetSituation['said']
-  /** The problems of the other members, by cluster name. */
+  /** The problems of the remote member clusters, by cluster name. */
   problems: ReadonlyMap<string, MemberProblem>
   /** The health of each member, as probed from the local cluster. */
   sightings: ClusterReport['sightings']
@@ -40,11 +40,11 @@ export type FleetSituation = Readonly<{
   nowMs: number
 }>
 
-/** The result of the decision about one GlobalService. */
+/** The result of evaluating one GlobalService: the local route, the traffic targets and the status to publish. */
 export type FleetOutcome = Readonly<{
   service: GlobalService
   members: readonly string[]
-  /** The state to carry over to the next decision; null if the local cluster is not a member. */
+  /** The state to carry over to the next evaluation; null if the local cluster is not a member. */
   memory: FleetDecision | null
   /**
    * Whether the local Service gets the fleet annotations. If the local cluster was removed from the members, the
@@ -57,7 +57,7 @@ export type FleetOutcome = Readonly<{
   isServed: boolean
   /** Warnings about a configuration that works now but may fail later. */
   warnings: readonly ServiceProblem[]
-  /** All members, in order of preference. */
+  /** All member clusters as candidates for traffic, in order of preference. */
   choices: readonly Choice[]
   /** The targets to which DNS records and load balancers send clients. */
   targets: readonly Target[]

@@ -35,7 +35,7 @@ const SERVICE = {
   isStrict: false,
 } as const
 
-/** What cluster b says. */
+/** Returns remote statuses that contain only the status of cluster b, with these fields overridden. */
 function saidByB(fields: object): ReadonlyMap<string, FleetStatus> {
   const members = ['a', 'b'].map((cluster) => ({ cluster, health: 'Up' }))
   const status = { cluster: 'b', endpoints: 1, announces: true, rank: 2, connected: true, traffic: 'b', members }
@@ -77,64 +77,72 @@ const SITUATION: FleetSituation = {
   nowMs: 1000,
 }
 
-/** Name, what differs, the route of a (its rank, or `-`), what its status says of it, and the sentence. */
+/**
+ * Each case has a name, input overrides, the rank of cluster a in its route and in its status (`-` for none), and the
+ * status message.
+ */
 const CASES: readonly (readonly [string, Partial<FleetSituation>, string, string])[] = [
-  ['all is well', {}, '1 1', 'a serves; b stands by'],
-  ['all alike', { service: { ...SERVICE, policy: 'all' }, said: saidByB({ rank: 0 }) }, 'null 0', 'a and b serve'],
-  ['our own cluster is drained', { own: { ...OWN, isDrained: true } }, '5 5', 'b serves; a is drained'],
+  ['both clusters are healthy', {}, '1 1', 'a serves; b stands by'],
   [
-    'no node announces it here',
+    'the policy is all',
+    { service: { ...SERVICE, policy: 'all' }, said: saidByB({ rank: 0 }) },
+    'null 0',
+    'a and b serve',
+  ],
+  ['the local cluster is drained', { own: { ...OWN, isDrained: true } }, '5 5', 'b serves; a is drained'],
+  [
+    'no local node announces the address',
     { own: { ...OWN, member: { ...MEMBER, silence: 'no session is up' } } },
     '1 -',
     'b serves; a has no node that announces it',
   ],
   [
-    'two clusters, one of which is lost',
+    'the remote cluster is unreachable',
     { said: new Map(), sightings: ONLY_A, problems: new Map([['b', LOST]]) },
     '1 1',
     'a serves; b cannot be reached and may still announce',
   ],
   [
-    'each cluster has an address of its own, and one is drained',
+    'the clusters have separate addresses and the local one is drained',
     { service: { ...SERVICE, address: null }, own: { ...OWN, isDrained: true } },
     '5 5',
     'b serves; a is drained',
   ],
   [
-    'drained, while the other one has no endpoints',
+    'the local cluster is drained and the remote one has no endpoints',
     { own: { ...OWN, isDrained: true }, said: saidByB({ endpoints: 0 }) },
     '5 5',
     'a serves; b has no endpoints',
   ],
-  // The speakers announce as soon as they can, so the route says so before.
-  ['without endpoints', { own: { ...OWN, endpoints: 0 } }, '1 1', 'b serves; a has no endpoints'],
+  // Speakers announce as soon as there are endpoints, so the route is set in advance.
+  ['the local Service has no endpoints', { own: { ...OWN, endpoints: 0 } }, '1 1', 'b serves; a has no endpoints'],
   [
-    'without the address',
+    'the local Service does not have the address',
     { own: { ...OWN, member: { ...MEMBER, ips: [] } } },
     '1 -',
     'b serves; a does not have the address',
   ],
-  ['without the Service', { own: { ...OWN, member: null } }, '1 -', 'b serves; a has no such Service'],
+  ['the local Service is missing', { own: { ...OWN, member: null } }, '1 -', 'b serves; a has no such Service'],
   [
-    'all fail',
+    'all clusters fail the health check',
     { said: saidByB(B_FAILS), sightings: new Map(['a', 'b'].map((name) => [name, DOWN])) },
     '7 7',
     'no cluster is known to serve; a gets traffic, but fails the health check (status 500); b fails the health check (status 500)',
   ],
   [
-    'cut off and failing: routers prefer any other route',
+    'the local cluster is isolated and failing, with a shared address',
     CUT_OFF_AND_FAILING,
     '7 7',
     'no cluster is known to serve; a fails the health check (status 500); b cannot be reached and may still announce',
   ],
   [
-    'cut off and failing: our names lead to the other one',
+    'the local cluster is isolated and failing, with separate addresses',
     { ...CUT_OFF_AND_FAILING, service: { ...SERVICE, address: null } },
     '7 7',
     'no cluster is known to serve; a fails the health check (status 500); b gets traffic, but cannot be reached',
   ],
   [
-    'b stands in for c, which fails and keeps its routes',
+    'b overrides the routes of the failing cluster c',
     {
       members: ['c', 'b', 'a'],
       said: saidByB({ rank: 0, members: [{ cluster: 'c', health: 'Down' }] }),
@@ -144,7 +152,7 @@ const CASES: readonly (readonly [string, Partial<FleetSituation>, string, string
     'b serves; c fails the health check (status 500); a stands by',
   ],
   [
-    'we stood in for b, which is back and still fails: its speakers may not know its new rank yet',
+    'the overridden cluster b is readable again but still failing',
     {
       members: ['b', 'a'],
       said: saidByB({ ...B_FAILS, rank: 7 }),
@@ -155,22 +163,27 @@ const CASES: readonly (readonly [string, Partial<FleetSituation>, string, string
     'a serves; b fails the health check (status 500)',
   ],
   [
-    'no member, and the members cannot be read any more',
+    'the local cluster is not a member and cannot read the members',
     { members: ['b'], said: new Map(), before: { ...LATER, route: { announces: false } } },
     '- -',
     'no cluster is known to serve; b cannot be reached and may still announce; a is not one of its clusters',
   ],
-  ['only the other one sees us fail', { said: saidByB(SEES_A_FAIL) }, '1 1', 'a serves; b stands by'],
   [
-    'the other one sees us fail, and so does the first probe after a restart',
+    'only the remote cluster observes the local one as down',
+    { said: saidByB(SEES_A_FAIL) },
+    '1 1',
+    'a serves; b stands by',
+  ],
+  [
+    'the first probe after a restart confirms that the local cluster is down',
     { said: saidByB(SEES_A_FAIL), sightings: new Map([...SITUATION.sightings, ['a', { ...DOWN, health: 'unknown' }]]) },
     '7 7',
     'b serves; a fails the health check (status 500)',
   ],
-  ['no member', { members: ['b'] }, '- -', 'b serves; a is not one of its clusters'],
+  ['the local cluster is not a member', { members: ['b'] }, '- -', 'b serves; a is not one of its clusters'],
 ]
 
-test('a Service of a cluster that was left out is only touched as long as it has the shared address', () => {
+test('evaluateGlobalService annotates the Service of a non-member cluster only while it has the shared address', () => {
   const leftOut = { ...SITUATION, members: ['b'] }
   assert.equal(conclude(leftOut).hasService, true)
   const other = { ...OWN, member: { ...MEMBER, ips: [] } }
@@ -179,7 +192,7 @@ test('a Service of a cluster that was left out is only touched as long as it has
 })
 
 for (const [name, fields, expected, message] of CASES) {
-  test(`${name}: ${message}`, () => {
+  test(`evaluateGlobalService reports "${message}" when ${name}`, () => {
     const { route, status } = conclude({ ...SITUATION, ...fields })
     assert.equal(status.message, message)
     assert.equal(`${route.announces ? route.rank : '-'} ${status.report.rank ?? '-'}`, expected)

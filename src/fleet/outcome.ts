@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** All that our cluster concludes about one GlobalService: its routes, its status, and what is wrong with whom. */
+/**
+ * Evaluates one GlobalService in the local cluster: computes its routes, its traffic targets, its status and the
+ * problems of each member.
+ */
 import type { FleetRoute } from '../model/fleet.ts'
 import { type Choice, choicesOf, decide, type FleetDecision, lastRank } from './decide.ts'
 import type { FleetOutcome, FleetSituation, Ways } from './outcome-types.ts'
@@ -10,14 +13,17 @@ import { byLeases } from './strict.ts'
 import { type Target, targetsOf } from './targets.ts'
 import { wellServing, whyServing } from './why.ts'
 
-/** Decides about one GlobalService. */
+/**
+ * Evaluates one GlobalService from the local Service, the remote statuses and the probe results. Returns the local
+ * route, the DNS and balancer targets, and the status to write.
+ */
 export function conclude(scene: FleetSituation): FleetOutcome {
   const { service, self, members, own, said, sightings, addresses, isConnected, hasWitness, before, nowMs } = scene
   const isMember = members.includes(self)
   const isHeld = holdsAddress(own.member, service)
   const report = { cluster: self, endpoints: own.endpoints, isDrained: own.isDrained, isConnected, sightings }
   const isSilent = !isHeld || own.member?.silence !== null
-  // Without the address, or a node that announces it, the endpoints serve nobody.
+  // Endpoints cannot serve unless the Service has the address and a node announces it.
   const ours = { ...report, endpoints: isSilent ? 0 : own.endpoints, rank: before ? rankIn(before.route) : 0 }
   const view = {
     self,
@@ -72,8 +78,8 @@ export function conclude(scene: FleetSituation): FleetOutcome {
 }
 
 /**
- * A cluster that is no member remembers neither ranks nor drains. Of a member that it cannot read, it therefore believes what the
- * readable members report in `status.traffic`: that it serves, or that it does not.
+ * Infers the state of unreadable members in a non-member cluster, which stores neither ranks nor drains. Whether an
+ * unreadable member serves is taken from `status.traffic` of the readable members.
  */
 function followMembers(choices: readonly Choice[], said: FleetSituation['said']): readonly Choice[] {
   const serving = listReportedServing(said)
@@ -87,7 +93,10 @@ function listReportedServing(said: FleetSituation['said']): ReadonlySet<string> 
   return new Set(said.values().flatMap(({ serving }) => serving))
 }
 
-/** With a shared address the routers decide, and with `strict` the Leases do, so in both cases there is nothing to guess. */
+/**
+ * Returns whether the local targets are only a guess. They never are with a shared address, where routers decide, or
+ * with `strict`, where the Leases decide.
+ */
 function isUninformed(
   { service, self, said }: FleetSituation,
   choices: readonly Choice[],
@@ -98,15 +107,20 @@ function isUninformed(
   const own = choices.find(({ name }) => name === self)
   if (own)
     return own.flaw === 'withoutEndpoints' && said.size === 0 && service.policy === 'failover' && chosen.length > 1
-  // The address of the serving member may be unknown here, or refused. The standby must not take its place.
+  // The address of the serving member may be unknown here or rejected by the allowlist. The standby must not replace
+  // it.
   const serving = listReportedServing(said)
   return said.size === 0 || (serving.size > 0 && !chosen.some(({ cluster }) => serving.has(cluster)))
 }
 
-/** With one address for all, routers decide who serves. Otherwise names and balancers do. */
+/**
+ * Computes the route and targets of a non-strict GlobalService. With a shared address, routers decide which cluster
+ * serves. Otherwise DNS and the balancer do.
+ */
 function byRanks(scene: FleetSituation, choices: readonly Choice[], decision: FleetDecision | null): Ways {
   const { service, members, said, addresses, before } = scene
-  // A cluster that was left out withdraws when a member announces, and does not begin again when it loses sight of that.
+  // A cluster that was removed from the members withdraws once a member announces, and does not resume when it loses
+  // contact with that member.
   const isRelieved =
     before?.route.announces === false || [...said.values()].some(({ report: { rank } }) => rank !== null)
   const route: FleetRoute =
@@ -120,7 +134,10 @@ function byRanks(scene: FleetSituation, choices: readonly Choice[], decision: Fl
   return { route, targets, serving }
 }
 
-/** Routers send traffic to the lowest rank, also that of a stand-in. If that cluster fails, any route that we do not see wins. */
+/**
+ * Returns the clusters to which routers send traffic: those with the lowest rank, including an override with rank 0.
+ * Returns none if those clusters fail and the state of another is unknown, because its route may win.
+ */
 function routedTo(choices: readonly Choice[], said: FleetSituation['said']): readonly string[] {
   const rankOf = ({ name, rank }: Choice) => (rank === null ? NaN : (said.get(name)?.report.rank ?? rank))
   const lowest = Math.min(...choices.map(rankOf).filter(Number.isFinite))
@@ -133,7 +150,10 @@ function reportsIn(said: FleetSituation['said'] | undefined, scene: FleetSituati
   return new Map([...(said ?? [])].map(([cluster, { report }]) => [cluster, inOrder(report, scene)]))
 }
 
-/** However low the rank is that a cluster says it has, its place in the order counts. */
+/**
+ * Clamps the rank that a remote cluster reports, so that it is never better than its position in `spec.clusters`
+ * allows.
+ */
 function inOrder(report: ClusterReport, { service, members }: FleetSituation): ClusterReport {
   const { cluster, rank } = report
   if (rank === null || service.policy !== 'failover') return report

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds pools of different clusters that contain the same addresses. */
+/** Detects overlapping IPAddressPools in different clusters. */
 import { type KubeObject, refOf } from '../lib/object.ts'
 import type { Range } from '../lib/prefix.ts'
 import type { Problem } from '../lib/problem.ts'
@@ -9,20 +9,22 @@ import { Report } from '../model/report.ts'
 import { list, quote } from '../model/wording.ts'
 
 export type ClusterPools = Readonly<{
-  /** As the user names it: a path, a context, or the name of a cluster. */
+  /** Display name of the cluster: a path, a kubeconfig context, or a cluster name. */
   name: string
-  /** Its IPAddressPools, valid by their schema. */
+  /** The cluster's IPAddressPools, which have passed schema validation. */
   pools: readonly KubeObject[]
 }>
-/** `cluster` is an index of the given list. */
+/** A problem with an IPAddressPool of one cluster. `cluster` is an index into the input list. */
 export type FleetProblem = Readonly<{ cluster: number; problem: Problem }>
 
 type Entry = Readonly<{ cluster: number; pool: KubeObject; field: string; text: string; range: Range; shared: boolean }>
 
 /**
- * Returns the mistakes in single pools, and each entry that overlaps one of an earlier cluster. It goes through the
- * entries by first address, and compares each with the one of each other cluster that reaches furthest: pools of one
- * cluster do not overlap, so no overlap is missed. O(entries × clusters).
+ * Returns the validation errors of individual pools, and a problem for each range that overlaps a range of an earlier
+ * cluster.
+ *
+ * It sweeps the ranges by first address and compares each with the furthest-reaching range of every other cluster.
+ * Pools within one cluster do not overlap, so no overlap is missed. Runs in O(ranges × clusters).
  */
 export function fleetProblems(clusters: readonly ClusterPools[]): readonly FleetProblem[] {
   const read = clusters.map(({ pools }, cluster) => entriesOf(pools, cluster))

@@ -25,20 +25,32 @@ function service(ports: readonly object[], status: object = {}): KubeObject {
   return { apiVersion: 'v1', kind: 'Service', metadata, spec: { type: 'LoadBalancer', ports }, status }
 }
 
-/** Name, port of the health check, ports of the Service, endpoints, and where others probe. */
+/** Each case has a name, the health check port, the Service ports, the endpoints, and the expected probe addresses. */
 const CASES: readonly (readonly [string, number | null, readonly object[], readonly Endpoint[], readonly string[]])[] =
   [
-    ['the first port', null, PORTS, [on('n1')], ['10.0.0.1:30080']],
-    ['another port', 8080, PORTS, [on('n1')], ['10.0.0.1:30081']],
-    ['a port that the Service does not have', 443, PORTS, [on('n1')], []],
-    ['no node ports', null, [{ port: 80 }], [on('n1')], []],
-    ['each node once, by name', null, PORTS, [on('n2'), on('n1'), on('n1')], ['10.0.0.1:30080', '[2001:db8::2]:30080']],
-    ['an endpoint that cannot serve', null, PORTS, [on('n1', { canServe: false }), on('n2')], ['[2001:db8::2]:30080']],
-    ['endpoints outside the nodes', null, PORTS, [on(null), on('n3')], []],
+    ['uses the node port of the first Service port by default', null, PORTS, [on('n1')], ['10.0.0.1:30080']],
+    ['uses the node port of the configured Service port', 8080, PORTS, [on('n1')], ['10.0.0.1:30081']],
+    ['is empty if the Service does not have the configured port', 443, PORTS, [on('n1')], []],
+    ['is empty without node ports', null, [{ port: 80 }], [on('n1')], []],
+    [
+      'lists each node once, sorted by name',
+      null,
+      PORTS,
+      [on('n2'), on('n1'), on('n1')],
+      ['10.0.0.1:30080', '[2001:db8::2]:30080'],
+    ],
+    [
+      'omits nodes whose endpoints cannot serve',
+      null,
+      PORTS,
+      [on('n1', { canServe: false }), on('n2')],
+      ['[2001:db8::2]:30080'],
+    ],
+    ['omits endpoints that are not on a known node', null, PORTS, [on(null), on('n3')], []],
   ]
 const SHARED = { isStrict: false, address: ONE, healthCheck: null }
 for (const [name, port, ports, endpoints, expected] of CASES) {
-  test(`where others probe: ${name}`, () => {
+  test(`buildLocalMember: the probe address list ${name}`, () => {
     const probe = { type: 'tcp', port } as const
     const healthCheck = { probe, intervalMs: 5000, timeoutMs: 1000, passes: 2, fails: 3 }
     const global = { ...SHARED, healthCheck }
@@ -50,7 +62,7 @@ for (const [numbers, expected] of [
   [[80, 443], 443],
   [[8443, 80], 8443],
 ] as const) {
-  test(`HTTPS without a port goes to ${expected} of ${numbers.join(' and ')}`, () => {
+  test(`buildLocalMember defaults an HTTPS health check to port ${expected} of the ports ${numbers.join(' and ')}`, () => {
     const probe = { type: 'https', path: '/', host: null, port: null } as const
     const global = { ...SHARED, healthCheck: { probe, intervalMs: 5000, timeoutMs: 1000, passes: 2, fails: 3 } }
     const ports = numbers.map((port) => ({ port, nodePort: 30_000 + port }))
@@ -59,7 +71,7 @@ for (const [numbers, expected] of [
   })
 }
 
-test('a cluster with an address of its own is probed there', () => {
+test('buildLocalMember uses the load balancer addresses for probes if each cluster has a separate address', () => {
   const healthCheck = {
     probe: { type: 'tcp', port: 8080 },
     intervalMs: 5000,
@@ -77,7 +89,7 @@ test('a cluster with an address of its own is probed there', () => {
   assert.deepEqual(own?.probeAt, ['192.0.2.7:8080', '[2001:db8::7]:8080'])
 })
 
-test('the controller says why there is no address', () => {
+test('buildLocalMember takes the allocation error from the AddressAssigned condition', () => {
   const condition = { type: 'metallb.io/AddressAssigned', status: 'False', reason: 'addressInNoPool', message: 'no' }
   const scene = { endpoints: [], nodes: NODES, global: SHARED }
   const refused = ownMember({ ...scene, service: service(PORTS, { conditions: [condition] }) })
@@ -97,7 +109,7 @@ for (const [reason, expected] of [
   ['noPeer', 'no session'],
   ['clusterWithdrawn', null],
 ] as const) {
-  test(`no node announces it: ${reason}`, () => {
+  test(`buildLocalMember reports Announced=False unless the cluster has withdrawn the address (reason ${reason})`, () => {
     const condition = { type: 'metallb.io/Announced', status: 'False', reason, message: 'no session' }
     const scene = {
       endpoints: [],
@@ -109,6 +121,6 @@ for (const [reason, expected] of [
   })
 }
 
-test('endpoints that can serve are counted', () => {
+test('countServingEndpoints counts only endpoints that can serve and have an address', () => {
   assert.equal(servingEndpoints([on('n1'), on('n1', { canServe: false }), on('n2', { addresses: 0 })]), 1)
 })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the other clusters need to know of the Service of our own cluster. */
+/** Summarizes the local Service of a GlobalService for the status that other clusters read. */
 import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
 import { conditionOf, type KubeObject } from '../lib/object.ts'
 import { fieldAt, listAt, textAt } from '../lib/unchecked.ts'
@@ -9,31 +9,37 @@ import { isProbedAtNodes, type OwnMember } from './problems.ts'
 import { MOST_PLACES } from './report.ts'
 
 export type OwnScene = Readonly<{
-  /** As the API server has it; null: there is none. */
+  /** The Service as returned by the API server, or null if it does not exist. */
   service: KubeObject | null
   endpoints: readonly Endpoint[]
-  /** By name: the addresses of the nodes that can be reached. */
+  /** Addresses of the reachable nodes, keyed by node name. */
   nodes: ReadonlyMap<string, Ip>
   global: Pick<GlobalService, 'address' | 'healthCheck' | 'isStrict'>
 }>
 
-/** Of a Service: whether the controller gives it what it asks for. */
+/** Service condition that reports whether the controller has assigned the requested address. */
 const ASSIGNED = 'metallb.io/AddressAssigned'
-/** Of a Service: whether a node announces it. */
+/** Service condition that reports whether a node announces the address. */
 const ANNOUNCED = 'metallb.io/Announced'
 
-/** The reason while this cluster leaves the address to others. */
+/** Reason of the Announced condition while this cluster has withdrawn the address in favor of other clusters. */
 const WITHDRAWN = 'clusterWithdrawn'
 
-/** The first port of an Ingress is 80. */
+/**
+ * Default port for HTTPS health checks. The first port of an ingress controller is usually 80, so it cannot be the
+ * default.
+ */
 const HTTPS_PORT = 443
 
-/** The number of endpoints that can serve. */
+/** Returns the number of endpoints that can serve traffic and have an address. */
 export function servingEndpoints(endpoints: readonly Endpoint[]): number {
   return endpoints.filter(({ canServe, addresses }) => canServe && addresses > 0).length
 }
 
-/** Reads the Service; null: there is none. */
+/**
+ * Summarizes the local Service of a GlobalService: its addresses, ports, failed conditions and probe addresses. Returns
+ * null if the Service does not exist.
+ */
 export function ownMember({ service, endpoints, nodes, global }: OwnScene): OwnMember | null {
   if (!service) return null
   const ips = listAt(service['status'], 'loadBalancer', 'ingress').flatMap(
@@ -53,7 +59,7 @@ export function ownMember({ service, endpoints, nodes, global }: OwnScene): OwnM
   }
 }
 
-/** The condition, if it is False. */
+/** Returns the reason and message of a Service condition if its status is False, or null otherwise. */
 function refusedBy(service: KubeObject, type: string): OwnMember['refusal'] {
   const condition = conditionOf(service, type)
   if (textAt(condition, 'status') !== 'False') return null
@@ -61,8 +67,8 @@ function refusedBy(service: KubeObject, type: string): OwnMember['refusal'] {
 }
 
 /**
- * With one address for all, a cluster is probed at its node ports: the address may lead to another one. Otherwise it is probed
- * where clients reach it.
+ * Returns the `ip:port` addresses at which the local cluster is probed. With a shared address these are node ports,
+ * because the address may lead to another cluster. Otherwise they are the addresses that clients use.
  */
 function placesOf({ spec }: KubeObject, { probe }: HealthCheck, ips: readonly Ip[], isShared: boolean): string[] {
   const ports = listAt(spec, 'ports')
@@ -70,12 +76,15 @@ function placesOf({ spec }: KubeObject, { probe }: HealthCheck, ips: readonly Ip
   const usual = (probe.type === 'https' ? numbered(HTTPS_PORT) : undefined) ?? ports[0]
   const asked = probe.port === null ? usual : numbered(probe.port)
   const port = fieldAt(asked, isShared ? 'nodePort' : 'port')
-  if (typeof port !== 'number' || port <= 0) return [] // the API server has given this port no node port
+  if (typeof port !== 'number' || port <= 0) return [] // The API server has not allocated a node port for this port.
   const places = ips.map((ip) => (ip.family === 'ipv6' ? `[${formatIp(ip)}]:${port}` : `${formatIp(ip)}:${port}`))
   return places.slice(0, MOST_PLACES)
 }
 
-/** Nodes with an endpoint answer on the node port, whatever the traffic policy. The first ones by name seldom change. */
+/**
+ * Returns the addresses of the nodes that have a serving endpoint, which respond on the node port under any traffic
+ * policy. They are sorted by node name so that the first ones rarely change.
+ */
 function nodesOf(endpoints: readonly Endpoint[], nodes: ReadonlyMap<string, Ip>): Ip[] {
   const names = new Set(
     endpoints.flatMap(({ canServe, addresses, nodeName }) => {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The networks of our own cluster, and those that lead nowhere else: no other cluster may name their addresses. */
+/**
+ * Collects the networks whose addresses no remote cluster may report: those of the local cluster, and special-purpose
+ * networks.
+ */
 import { type Ip, parseIp, WIDTH } from '../lib/ip.ts'
 import { type KubeObject, refOf } from '../lib/object.ts'
 import { parseCidr, type Range, rangeOf } from '../lib/prefix.ts'
@@ -8,23 +11,23 @@ import { parsePool } from '../model/parse-pool.ts'
 import { Report } from '../model/report.ts'
 import { FORBIDDEN_NETWORKS } from './forbidden-networks.ts'
 
-/** `what` continues a sentence: "192.0.2.1 is". */
+/** A local or forbidden network. `description` completes the phrase "192.0.2.1 is". */
 export type OwnNetwork = Readonly<{ range: Range; what: string; isPool?: true }>
 
 /** The parsed form of FORBIDDEN_NETWORKS. */
 export const FORBIDDEN_RANGES = Object.entries(FORBIDDEN_NETWORKS).flatMap(([text, what]) => networkIn(text, what))
 
-/** Those of these networks that contain the address, and the same for networks that nobody may name. */
+/** Returns the forbidden networks and the given local networks that contain an IP address. */
 export function networksAround(ip: Ip, own: Iterable<OwnNetwork>): readonly OwnNetwork[] {
   return [...FORBIDDEN_RANGES, ...own].filter(({ range }) => contains(range, ip))
 }
 
-/** Whether the address is in this range. */
+/** Returns whether an IP address is within an address range. */
 export function contains({ family, first, last }: Range, ip: Ip): boolean {
   return family === ip.family && first <= ip.bits && ip.bits <= last
 }
 
-/** What a Node, a ServiceCIDR or an IPAddressPool of our own cluster says about networks. */
+/** Returns the local networks that a Node (Pod CIDRs and addresses), a ServiceCIDR or an IPAddressPool defines. */
 export function networksOf(object: KubeObject): readonly OwnNetwork[] {
   const { kind, metadata, spec, status } = object
   const { name } = metadata

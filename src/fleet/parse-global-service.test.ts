@@ -35,11 +35,11 @@ const ORDERED: Partial<GlobalService> = {
 }
 
 const VALID: readonly (readonly [name: string, spec: object, expected: Partial<GlobalService>])[] = [
-  ['nothing at all', {}, {}],
+  ['an empty spec', {}, {}],
   ['an IPv4 address', { address: '203.0.113.10' }, { address: parseIp('203.0.113.10') ?? null }],
   ['an IPv6 address', { address: '2001:db8::a' }, { address: parseIp('2001:db8::a') ?? null }],
-  ['some clusters', { clusters }, { clusters: ['a', 'b'] }],
-  ['an empty list of clusters means all', { clusters: [] }, {}],
+  ['a list of clusters', { clusters }, { clusters: ['a', 'b'] }],
+  ['an empty list of clusters, meaning all clusters', { clusters: [] }, {}],
   [
     'names',
     { hostnames: ['Shop.example.com', '*.shop.example.com'], ttl: '1m' },
@@ -50,19 +50,23 @@ const VALID: readonly (readonly [name: string, spec: object, expected: Partial<G
     { policy: 'weighted', clusters: [{ name: 'a', weight: 70 }, { name: 'b' }] },
     { policy: 'weighted', clusters: ['a', 'b'], weights: new Map([['a', 70]]) },
   ],
-  ['an order', { clusters, policy: 'failover' }, { clusters: ['a', 'b'], policy: 'failover' }],
   [
-    'a check by HTTP',
+    'the failover policy with ordered clusters',
+    { clusters, policy: 'failover' },
+    { clusters: ['a', 'b'], policy: 'failover' },
+  ],
+  [
+    'an HTTP health check',
     { healthCheck: { http: {} } },
     { healthCheck: { ...CHECK, probe: { type: 'http', path: '/', host: null, port: null } } },
   ],
   [
-    'a check by HTTPS, of a name',
+    'an HTTPS health check with a host',
     { healthCheck: { http: { scheme: 'HTTPS', host: 'shop.example.com' } } },
     { healthCheck: { ...CHECK, probe: { type: 'https', path: '/', host: 'shop.example.com', port: null } } },
   ],
   [
-    'all fields of a check',
+    'a health check with all fields set',
     {
       healthCheck: {
         http: { path: '/health?a=1', port: 80 },
@@ -83,16 +87,17 @@ const VALID: readonly (readonly [name: string, spec: object, expected: Partial<G
     },
   ],
   [
-    'a check by TCP',
+    'a TCP health check',
     { healthCheck: { tcp: { port: 5432 }, http: null } },
     { healthCheck: { ...CHECK, probe: { type: 'tcp', port: 5432 } } },
   ],
-  ['traffic returns at once', ordered('immediate'), ORDERED],
-  ['traffic returns when somebody moves it', ordered('manual'), { ...ORDERED, failbackMs: 'manual' }],
-  ['traffic returns after a while', ordered('5m'), { ...ORDERED, failbackMs: 300_000 }],
+  ['immediate failback', ordered('immediate'), ORDERED],
+  ['manual failback', ordered('manual'), { ...ORDERED, failbackMs: 'manual' }],
+  ['a failback delay', ordered('5m'), { ...ORDERED, failbackMs: 300_000 }],
 ]
 for (const [name, spec, expected] of VALID) {
-  test(`valid: ${name}`, () => assert.deepEqual(parse(spec), { ok: true, service: { ...SHORTEST, ...expected } }))
+  test(`parseGlobalService accepts ${name}`, () =>
+    assert.deepEqual(parse(spec), { ok: true, service: { ...SHORTEST, ...expected } }))
 }
 
 const wrong = (found: string, expected: string) => `schema this is ${found}, expected ${expected}; correct it`
@@ -104,7 +109,7 @@ const FAILBACK = 'immediate, manual, or a duration such as 5m'
 const http = (path: string) => ({ healthCheck: { http: { path } } })
 const tcp = (fields: object) => ({ healthCheck: { tcp: {}, ...fields } })
 
-/** The field is below `spec.`. */
+/** Invalid specs with the expected field, relative to `spec.`, and the expected code and message. */
 const INVALID: readonly (readonly [spec: unknown, field: string, problem: string])[] = [
   [{ address: '203.0.113.0/24' }, 'address', text('203.0.113.0/24', ADDRESS)],
   [{ address: '203.0.113.10,2001:db8::1' }, 'address', text('203.0.113.10,2001:db8::1', ADDRESS)],
@@ -179,7 +184,7 @@ const INVALID: readonly (readonly [spec: unknown, field: string, problem: string
   ],
 ]
 for (const [spec, field, problem] of INVALID) {
-  test(`invalid: ${JSON.stringify(spec).slice(0, 80)}`, () => {
+  test(`parseGlobalService rejects ${JSON.stringify(spec).slice(0, 80)}`, () => {
     const parsed = parse(spec)
     const found = parsed.ok
       ? []
@@ -188,7 +193,7 @@ for (const [spec, field, problem] of INVALID) {
   })
 }
 
-test('all problems of an object are reported at once', () => {
+test('parseGlobalService reports all problems of an object at once', () => {
   const parsed = parse({ address: 'x', clusters: 'a', policy: 'failover', failback: 'manual', healthCheck: 'http' })
   const fields = parsed.ok ? [] : parsed.problems.map(({ field }) => field)
   assert.deepEqual(fields.toSorted(), [

@@ -10,7 +10,10 @@ import { ObjectProblems, Section } from '../model/read.ts'
 import type { GlobalService, HealthCheck, HealthProbe } from './global-service.ts'
 import { isName } from './report.ts'
 
-/** Codes of fields that contradict each other. A field that is wrong by itself has the code `schema`. */
+/**
+ * Error codes for conflicting or oversized fields of a GlobalService. A field that is invalid by itself has the code
+ * `schema`.
+ */
 export const GLOBAL_SERVICE_CODES = [
   'missingClusters',
   'invalidHealthCheck',
@@ -24,7 +27,10 @@ export type ParsedGlobalService =
   | Readonly<{ ok: true; service: GlobalService }>
   | Readonly<{ ok: false; problems: readonly Problem[] }>
 
-/** Reads a GlobalService, from any source, and sets the defaults. The rules are those of its CRD, and some more. */
+/**
+ * Validates a GlobalService from any source and applies the defaults. Enforces the rules of the CRD and additional
+ * cross-field rules. Returns all problems if the object is invalid.
+ */
 export function parseGlobalService(object: KubeObject): ParsedGlobalService {
   const { namespace, name, creationTimestamp = '' } = object.metadata
   const flaws = new ObjectProblems(refOf(object))
@@ -79,10 +85,13 @@ function readClusters(members: readonly Section[], flaws: ObjectProblems): reado
   return names
 }
 
-/** A name as in RFC 1123, at most with a wildcard (RFC 4592) in front. */
+/** Matches an RFC 1123 hostname, optionally with a leading wildcard label (RFC 4592). */
 const HOSTNAME = /^(?=.{1,253}$)(?:\*\.)?(?:[a-z\d](?:[-a-z\d]{0,61}[a-z\d])?\.)+[a-z\d](?:[-a-z\d]{0,61}[a-z\d])?$/
 
-/** All GlobalServices of a zone share one DNS server. */
+/**
+ * Maximum number of hostnames per GlobalService. It is limited because all GlobalServices of a zone share one DNS
+ * server.
+ */
 const MOST_HOSTNAMES = 100
 
 function readHostnames(spec: Section, flaws: ObjectProblems): readonly string[] {
@@ -157,7 +166,10 @@ function readHttp(http: Section): HealthProbe {
 
 type Durations = Readonly<{ least: string; most: string }>
 
-/** Milliseconds; undefined: the field is unset or invalid. */
+/**
+ * Returns a duration field in milliseconds, or undefined if it is unset or invalid. Reports an error for an invalid or
+ * out-of-range value.
+ */
 function readDuration(section: Section, key: string, { least, most }: Durations): number | undefined {
   const text = section.string(key)
   const ms = parseDuration(text ?? '') ?? NaN

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A permit says for how long a speaker may announce a strict Service. The speaker asks the fleet controller by UDP, so this
- * works without an API server, and counts from the moment of its question, so no two clocks are compared.
+ * Wire format of announce permits. A permit is a signed, time-limited authorization for a speaker to announce a strict
+ * Service. The speaker requests it from the fleet controller over UDP, so it works without an API server. Its duration
+ * runs from the moment the request was sent, so no clocks are compared.
  *
- *   question  | nonce (16) | `namespace/name`, filled up with zeros (128)              |
- *   answer    | nonce (16) | milliseconds (4) | Ed25519 signature of question + ms (64) |
+ *   request   | nonce (16) | `namespace/name`, zero-padded (128)                      |
+ *   response  | nonce (16) | milliseconds (4) | Ed25519 signature of request + ms (64) |
  *
- * The answer is shorter than the question, so a forged sender gains nothing.
+ * The response is shorter than the request, so a spoofed source address yields no amplification.
  */
 import { createPublicKey, type KeyObject, sign, verify } from 'node:crypto'
 import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
@@ -18,32 +19,38 @@ const QUESTION_BYTES = NONCE_BYTES + 128
 const SIGNATURE_AT = NONCE_BYTES + 4
 const ANSWER_BYTES = SIGNATURE_AT + 64
 
-/** A fleet controller that gives permits. */
+/** Address and public key of the fleet controller replica that issues announce permits. */
 export type Issuer = Readonly<{ ip: Ip; key: KeyObject }>
 
-/** Formats the address and the public key, such as `10.244.1.7 mL9…`. */
+/** Formats the address and public key of a permit issuer, such as `10.244.1.7 mL9…`. */
 export function issuerText({ ip, key }: Issuer): string {
   return `${formatIp(ip)} ${key.export({ format: 'jwk' }).x}`
 }
 
-/** Null: the text names no issuer. */
+/** Parses the address and Ed25519 public key of a permit issuer. Returns null if the text is malformed. */
 export function parseIssuer(text: string): Issuer | null {
   const [, address = '', x] = /^(\S{2,45}) ([\w-]{43})$/.exec(text) ?? []
   const ip = parseIp(address)
   return ip && x ? { ip, key: createPublicKey({ format: 'jwk', key: { kty: 'OKP', crv: 'Ed25519', x } }) } : null
 }
 
-/** `service` is `namespace/name`; `nonce` has NONCE_BYTES that nobody can guess. */
+/**
+ * Encodes a speaker's request for a permit to announce the Service `namespace/name`. `nonce` must be PERMIT_NONCE_BYTES
+ * of cryptographically secure random data.
+ */
 export function permitQuestion(service: string, nonce: Buffer): Buffer {
   return Buffer.concat([nonce, Buffer.from(service)], QUESTION_BYTES)
 }
 
-/** The Service that a question is about; null: this is no question. */
+/** Returns the `namespace/name` of the Service in a permit request, or null if the packet has the wrong length. */
 export function serviceAskedFor(question: Buffer): string | null {
   return question.length === QUESTION_BYTES ? question.toString('latin1', NONCE_BYTES).replaceAll('\0', '') : null
 }
 
-/** `leftMs` is how much longer our cluster may serve; 0 or less: it may not. */
+/**
+ * Encodes and signs the response to a permit request. `remainingMs` is how much longer the local cluster may serve; 0
+ * or less denies the permit.
+ */
 export function permitAnswer(question: Buffer, leftMs: number, privateKey: KeyObject): Buffer {
   const left = Buffer.alloc(SIGNATURE_AT - NONCE_BYTES)
   left.writeUInt32BE(Math.max(0, Math.floor(leftMs)))
@@ -51,7 +58,10 @@ export function permitAnswer(question: Buffer, leftMs: number, privateKey: KeyOb
   return Buffer.concat([question.subarray(0, NONCE_BYTES), left, signature])
 }
 
-/** For how many ms from the sending of the question the Service may be announced; null: the issuer did not answer this. */
+/**
+ * Verifies the signature of a permit response. Returns for how many ms after sending the request the Service may be
+ * announced, or null if the issuer did not sign this response to this request.
+ */
 export function permittedMs(question: Buffer, answer: Buffer, publicKey: KeyObject): number | null {
   if (answer.length !== ANSWER_BYTES) return null
   const left = answer.subarray(NONCE_BYTES, SIGNATURE_AT)

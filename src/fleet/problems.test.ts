@@ -26,56 +26,77 @@ const SERVICE: GlobalService = {
 const FINE: OwnMember = { type: 'LoadBalancer', ips: [ADDRESS], refusal: null, silence: null, probeAt: [], ports: [80] }
 const REFUSED = { code: 'addressInNoPool', message: 'no pool holds 203.0.113.10' }
 
-/** Name, fields of the GlobalService, fields of the Service (null: there is none), expected code and words. */
+/**
+ * Each case has a name, GlobalService fields, Service fields (null if it is missing), and the expected code and
+ * message.
+ */
 const OWN: readonly (readonly [string, Partial<GlobalService>, Partial<OwnMember> | null, string, RegExp?])[] = [
-  ['a Service with the address', {}, {}, ''],
-  ['no Service', {}, null, 'memberMissing', /no Service default\/demo; create it/],
-  ['another type', {}, { type: 'ClusterIP', ips: [] }, 'memberWithoutAddress', /its type is ClusterIP/],
+  ['the Service has the address', {}, {}, ''],
+  ['the Service is missing', {}, null, 'memberMissing', /no Service default\/demo; create it/],
   [
-    'another address',
+    'the Service is not a LoadBalancer',
+    {},
+    { type: 'ClusterIP', ips: [] },
+    'memberWithoutAddress',
+    /its type is ClusterIP/,
+  ],
+  [
+    'the Service has a different address',
     {},
     { ips: [ELSEWHERE] },
     'memberWithoutAddress',
     /does not have the address 203\.0\.113\.10 yet/,
   ],
-  ['no pool has it', {}, { ips: [], refusal: REFUSED }, 'addressInNoPool', /: no pool holds/],
+  ['no pool contains the address', {}, { ips: [], refusal: REFUSED }, 'addressInNoPool', /: no pool holds/],
   [
-    'another refusal',
+    'allocation fails for another reason',
     {},
     { ips: [], refusal: { ...REFUSED, code: 'addressInUse' } },
     'memberWithoutAddress',
     /: no pool/,
   ],
-  ['any address, if none is asked for', { address: null }, { ips: [ELSEWHERE] }, ''],
-  ['no address at all', { address: null }, { ips: [] }, 'memberWithoutAddress', /does not have an address yet/],
-  ['nowhere to probe', { healthCheck: CHECK }, {}, 'noProbeTarget', /no node port/],
+  ['the Service has any address and spec.address is unset', { address: null }, { ips: [ELSEWHERE] }, ''],
   [
-    'a health check at a port that the Service lacks',
+    'the Service has no address and spec.address is unset',
+    { address: null },
+    { ips: [] },
+    'memberWithoutAddress',
+    /does not have an address yet/,
+  ],
+  ['there is no probe address', { healthCheck: CHECK }, {}, 'noProbeTarget', /no node port/],
+  [
+    'the health check port is not a Service port',
     { healthCheck: AT_8080 },
     {},
     'noProbeTarget',
     /^spec\.healthCheck\.tcp\.port is 8080, but Service default\/demo .* its ports \(80\)/,
   ],
-  ['the same with an address for each cluster', { healthCheck: AT_8080, address: null }, {}, 'noProbeTarget', /8080/],
   [
-    'the port exists and has no node port',
+    'the health check port is not a Service port and the clusters have separate addresses',
+    { healthCheck: AT_8080, address: null },
+    {},
+    'noProbeTarget',
+    /8080/,
+  ],
+  [
+    'the health check port has no node port',
     { healthCheck: AT_8080 },
     { ports: [8080] },
     'noProbeTarget',
     /no node port/,
   ],
-  ['no node announces it', {}, { silence: 'no session is up' }, 'memberNotAnnounced', /: no session is up/],
-  ['a place to probe', { healthCheck: CHECK }, { probeAt: ['10.0.0.1:30080'] }, ''],
+  ['no node announces the Service', {}, { silence: 'no session is up' }, 'memberNotAnnounced', /: no session is up/],
+  ['there is a probe address', { healthCheck: CHECK }, { probeAt: ['10.0.0.1:30080'] }, ''],
 ]
 for (const [name, service, member, code, words = /^$/] of OWN) {
-  test(`our own member: ${name}: ${code || 'no problem'}`, () => {
+  test(`checkLocalMember reports ${code || 'no problem'} when ${name}`, () => {
     const problem = ownProblem({ ...SERVICE, ...service }, { member: member && { ...FINE, ...member }, endpoints: 1 })
     assert.equal(problem?.code ?? '', code)
     assert.match(problem?.message ?? '', words)
   })
 }
 
-test('without endpoints, nothing else is wrong', () => {
+test('checkLocalMember reports no announcement or probe problem for a Service without endpoints', () => {
   const member = { ...FINE, silence: 'no endpoints' }
   assert.equal(ownProblem({ ...SERVICE, healthCheck: CHECK }, { member, endpoints: 0 }), null)
 })
@@ -83,23 +104,28 @@ test('without endpoints, nothing else is wrong', () => {
 const READABLE: OtherMember = { access: null, own: null, differences: [], clockMs: 0 }
 const ACCESS = { code: 'clusterUnreachable', message: 'cluster b cannot be reached: timeout' } as const
 const OTHERS: readonly (readonly [string, Partial<OtherMember>, string, RegExp?])[] = [
-  ['the same spec', {}, ''],
+  ['the specs are equal', {}, ''],
   [
-    'another spec is worse than slow routers',
+    'the specs differ and the cluster reports slow withdrawal',
     { own: { code: 'slowWithdrawal', message: '' }, differences: ['spec.clusters'] },
     'specsDiffer',
     /spec\.clusters/,
   ],
-  ['it cannot be reached', { access: ACCESS, differences: null }, 'clusterUnreachable', /timeout/],
-  ['no such GlobalService', { differences: null }, 'notApplied', /cluster b does not have this GlobalService/],
+  ['the cluster is unreachable', { access: ACCESS, differences: null }, 'clusterUnreachable', /timeout/],
   [
-    'another spec',
+    'the cluster does not have the GlobalService',
+    { differences: null },
+    'notApplied',
+    /cluster b does not have this GlobalService/,
+  ],
+  [
+    'the specs differ',
     { differences: ['spec.ttl', 'spec.policy'] },
     'specsDiffer',
     /b has another spec.ttl and spec.policy/,
   ],
   [
-    'what it says of itself',
+    'the specs differ and the cluster reports a more severe problem',
     { own: { code: 'memberMissing', message: 'none' }, differences: ['spec.ttl'] },
     'memberMissing',
     /none/,
@@ -111,24 +137,24 @@ const OTHERS: readonly (readonly [string, Partial<OtherMember>, string, RegExp?]
     /^cluster b reports: this cluster cannot serve, and this cluster has none$/,
   ],
   [
-    'it does not name itself',
+    'the remote message does not mention its cluster',
     { own: { code: 'memberWithoutAddress', message: 'Service default/shop does not have an address yet' } },
     'memberWithoutAddress',
     /^cluster b reports: Service default/,
   ],
-  ['a clock one hour ahead', { clockMs: 3_600_000 }, 'clocksDiffer', /60 min ahead of ours/],
-  ['a clock one hour behind', { clockMs: -3_600_000 }, 'clocksDiffer', /60 min behind ours/],
-  ['a clock one minute ahead', { clockMs: 60_000 }, ''],
+  ['the remote clock is one hour ahead', { clockMs: 3_600_000 }, 'clocksDiffer', /60 min ahead of ours/],
+  ['the remote clock is one hour behind', { clockMs: -3_600_000 }, 'clocksDiffer', /60 min behind ours/],
+  ['the remote clock is one minute ahead', { clockMs: 60_000 }, ''],
 ]
 for (const [name, other, code, words = /^$/] of OTHERS) {
-  test(`another member: ${name}: ${code || 'no problem'}`, () => {
+  test(`checkRemoteMember reports ${code || 'no problem'} when ${name}`, () => {
     const problem = otherProblem('b', { ...READABLE, ...other })
     assert.equal(problem?.code ?? '', code)
     assert.match(problem?.message ?? '', words)
   })
 }
 
-test('of several problems, the worst is named first', () => {
+test('findWorstClusterProblem returns the cluster with the most severe problem', () => {
   const problems = (['clocksDiffer', 'clusterUnreachable', 'specsDiffer'] as const).map((code, index) => {
     return [`c${index}`, { code, message: '' }] as const
   })
@@ -136,7 +162,7 @@ test('of several problems, the worst is named first', () => {
   assert.equal(worstOf(new Map()), null)
 })
 
-test('two clusters with one address, though each should have its own', () => {
+test('checkDuplicateMemberAddress reports two clusters with the same address only if spec.address is unset', () => {
   const addresses = (...ips: readonly (typeof ADDRESS)[]) => new Map(ips.map((ip, index) => [`${index}`, [ip]]))
   const own = { address: null }
   assert.equal(sharedProblem('0', own, addresses(ADDRESS, ELSEWHERE)), null)

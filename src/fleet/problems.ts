@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is wrong with a member of a GlobalService, for its status. */
+/** Detects the problems of a GlobalService's member clusters that are reported in its status. */
 
 import type { Diagnostic } from '../lib/diagnostic.ts'
 import { formatIp, type Ip, sameIp } from '../lib/ip.ts'
 import { list } from '../model/wording.ts'
 import type { GlobalService } from './global-service.ts'
 
-/** docs/errors.md explains each code. The worst comes first. */
+/** Problem codes of a member cluster, most severe first. docs/errors.md explains each code. */
 export const MEMBER_CODES = [
   'badKubeconfig',
   'credentialsRefused',
@@ -30,55 +30,67 @@ export const MEMBER_CODES = [
 export type MemberCode = (typeof MEMBER_CODES)[number]
 export type MemberProblem = Diagnostic<MemberCode>
 
-/** The Service of our own cluster that belongs to a GlobalService. */
+/** Summary of the Service in the local cluster that backs a GlobalService. */
 export type OwnMember = Readonly<{
-  /** Such as LoadBalancer. */
+  /** The Service's `spec.type`, such as LoadBalancer. */
   type: string
-  /** Addresses that it has. */
+  /** The Service's assigned load balancer addresses. */
   ips: readonly Ip[]
-  /** Why the controller gives it no address, or another one than it asks for; null: it does. */
+  /** Why the controller has not assigned the requested address, or null if it has. */
   refusal: Diagnostic | null
-  /** Why no node announces it, unless this cluster has withdrawn it; null: one does. */
+  /** Why no node announces the Service. Null if a node does, or if this cluster has withdrawn it deliberately. */
   silence: string | null
-  /** Where others probe it. */
+  /** Addresses at which other clusters probe the Service, as `ip:port`. */
   probeAt: readonly string[]
-  /** The numbers in its `spec.ports`. */
+  /** Port numbers in the Service's `spec.ports`. */
   ports: readonly number[]
 }>
 
-/** What we know of another cluster. */
+/** The state of a remote member cluster from which its problem is derived. */
 export type OtherMember = Readonly<{
-  /** Why it cannot be read; null: it can. */
+  /** Why the cluster cannot be read, or null if it can. */
   access: MemberProblem | null
-  /** What it says is wrong with itself. */
+  /** The problem that the cluster reports about itself. */
   own: MemberProblem | null
-  /** The fields in which its GlobalService is not like ours, such as `spec.policy`; null: it has none. */
+  /**
+   * Spec fields that differ from the local GlobalService, such as `spec.policy`. Null if the cluster does not have the
+   * GlobalService.
+   */
   differences: readonly string[] | null
-  /** Its clock minus ours. */
+  /** Remote clock minus local clock, in ms. */
   clockMs: number
 }>
 
-/** Beyond that, times in logs and statuses mislead people. Nothing here is decided by them. */
+/**
+ * Maximum clock skew between clusters before it is reported. Larger skew makes timestamps in logs and statuses
+ * misleading, but affects no decision.
+ */
 const MOST_CLOCK_MS = 60_000
 
-/** The code with this name; undefined: there is none. */
+/** Returns the member problem code with this name, or undefined if it is unknown. */
 export function codeOf(text: string): MemberCode | undefined {
   return MEMBER_CODES.find((code) => code === text)
 }
 
-/** Whether the Service can be announced: it has the address of the GlobalService, or any if that asks for none. */
+/** Returns whether the local Service has the GlobalService's `spec.address`, or any address if that field is unset. */
 export function holdsAddress(member: OwnMember | null, { address }: Pick<GlobalService, 'address'>): boolean {
   if (!member) return false
   if (!address) return member.ips.length > 0
   return member.ips.some((ip) => sameIp(ip, address))
 }
 
-/** Whether others probe node ports. An address for all may lead to another cluster, and a strict standby announces none. */
+/**
+ * Returns whether health checks of a GlobalService go to node ports. They must if the address is shared, because it may
+ * lead to another cluster, and if it is strict, because a standby announces no address.
+ */
 export function isProbedAtNodes({ address, isStrict }: Pick<GlobalService, 'address' | 'isStrict'>): boolean {
   return address !== null || isStrict
 }
 
-/** What is wrong with the member of our own cluster. `member` is null if there is no Service. */
+/**
+ * Returns the problem of the local member of a GlobalService, or null if it has none. `member` is null if the Service
+ * does not exist.
+ */
 export function ownProblem(
   service: GlobalService,
   { member, endpoints }: Readonly<{ member: OwnMember | null; endpoints: number }>,
@@ -100,7 +112,10 @@ export function ownProblem(
   return { code: 'noProbeTarget', message }
 }
 
-/** A health check at a port that the Service lacks probes nothing, whether or not the clusters share an address. */
+/**
+ * Returns a problem if the health check port is not a port of the Service. Nothing is probed then, whether or not the
+ * clusters share an address.
+ */
 function findPortProblem({ namespace, name, healthCheck }: GlobalService, { ports }: OwnMember): MemberProblem | null {
   const port = healthCheck?.probe.port ?? null
   if (port === null || ports.includes(port)) return null
@@ -109,7 +124,10 @@ function findPortProblem({ namespace, name, healthCheck }: GlobalService, { port
   return { code: 'noProbeTarget', message }
 }
 
-/** Without an address for all, each cluster needs one of its own: weights and failover would have no effect. */
+/**
+ * Returns a problem if another cluster has one of the local addresses although `spec.address` is unset. Weights and
+ * failover would then have no effect.
+ */
 export function sharedProblem(
   self: string,
   { address }: Pick<GlobalService, 'address'>,
@@ -137,7 +155,7 @@ function addressProblem({ namespace, name, address }: GlobalService, { type, ref
   return { code, message: `${lacks}: ${refusal.message}` }
 }
 
-/** What is wrong with the member of another cluster, whose name is `cluster`. */
+/** Returns the most important problem of the remote member `cluster`, or null if it has none. */
 export function otherProblem(
   cluster: string,
   { access, own, differences, clockMs }: OtherMember,
@@ -146,7 +164,7 @@ export function otherProblem(
   if (differences === null) {
     return { code: 'notApplied', message: `cluster ${cluster} does not have this GlobalService; apply it there, too` }
   }
-  // Strict GlobalServices decide by `specsDiffer`, so a lesser problem that lasts must not hide it.
+  // Strict GlobalServices base decisions on `specMismatch`, so a persistent but less severe problem must not hide it.
   const isOwnWorse = own && (differences.length === 0 || worstFirst(own, { code: 'specsDiffer', message: '' }) < 0)
   if (isOwnWorse) return { ...own, message: `cluster ${cluster} reports: ${own.message}` }
   if (differences.length > 0) {
@@ -154,13 +172,13 @@ export function otherProblem(
     return { code: 'specsDiffer', message }
   }
   if (Math.abs(clockMs) <= MOST_CLOCK_MS) return null
-  // Not more exact: each change of the message is a write, which all clusters read.
+  // The skew is rounded to minutes, because each change of the message causes a write that all clusters read.
   const minutes = Math.round(Math.abs(clockMs) / MOST_CLOCK_MS)
   const message = `the clock of cluster ${cluster} is ${minutes} min ${clockMs > 0 ? 'ahead of' : 'behind'} ours; set both by NTP`
   return { code: 'clocksDiffer', message }
 }
 
-/** The worst of several problems of one member. */
+/** Returns the most severe of a member's problems, or undefined if there are none. */
 export function worstIn(problems: readonly MemberProblem[]): MemberProblem | undefined {
   return problems.toSorted(worstFirst)[0]
 }
@@ -169,7 +187,7 @@ function worstFirst(a: MemberProblem, b: MemberProblem): number {
   return MEMBER_CODES.indexOf(a.code) - MEMBER_CODES.indexOf(b.code)
 }
 
-/** The worst one, with its cluster. */
+/** Returns the most severe problem among all members together with its cluster name, or null if there are none. */
 export function worstOf(problems: ReadonlyMap<string, MemberProblem>): readonly [string, MemberProblem] | null {
   const sorted = [...problems].toSorted(([, a], [, b]) => worstFirst(a, b))
   return sorted[0] ?? null

@@ -6,7 +6,10 @@ import { afterAnswer, LEASE_MS, leasesToWrite, SURE_MS, sureUntilMs, type Vote, 
 const NOW_MS = 100_000
 const OURS = 'a,b,w'
 
-/** `b` holds the Lease, `b!` has not renewed it, `b?` counts other API servers, `_` is nobody, `-` is missing. */
+/**
+ * Parses Leases in shorthand: `b` is held by b, `b!` has expired, `b?` uses other API servers, `_` has no holder, and
+ * `-` is missing.
+ */
 function votesOf(text: string): Vote[] {
   return text.split(' ').map((word, index) => {
     const holder = word.replace(/[-_!?]/g, '')
@@ -18,27 +21,27 @@ function votesOf(text: string): Vote[] {
 }
 
 const WRITES: readonly [name: string, wish: Wish, found: string, written: readonly number[]][] = [
-  ['missing Leases are created', 'take', '- - -', [0, 1, 2]],
-  ['a new Lease is not free at once', 'take', '_ _ _', []],
-  ['but when it has ended', 'take', '_! _!', [0, 1]],
-  ['a cluster that only keeps does not begin', 'keep', '_! _! _!', []],
-  ['the holder renews', 'keep', 'b b b', [0, 1, 2]],
-  ['also without one API server', 'keep', 'b b', [0, 1]],
-  ['a single Lease is of no use', 'take', 'b', []],
-  ['the holder lets its Leases end for a better cluster', 'leave', 'b b b', []],
-  ['and does not begin again', 'keep', 'b! b! b!', []],
-  ['running Leases of another cluster stay', 'take', 'a a a', []],
-  ['ended ones are taken', 'take', 'a! a!', [0, 1]],
-  ['not while that cluster still renews one', 'take', 'a! a', []],
-  ['the loser gives up the third Lease', 'take', 'a a b', []],
-  ['the winner takes it when it has ended', 'keep', 'b b a!', [0, 1, 2]],
-  ['of two clusters with one Lease each, the later one gives way', 'take', 'a b', []],
-  ['and the earlier one goes on', 'take', 'c b', [1]],
-  ['a holder with other API servers may have two Leases elsewhere', 'take', 'a!? a!?', []],
-  ['the holder itself may change an API server', 'keep', 'b? b? _!', [0, 1, 2]],
+  ['creates missing Leases', 'take', '- - -', [0, 1, 2]],
+  ['does not acquire newly created Leases', 'take', '_ _ _', []],
+  ['acquires Leases without a holder once they have expired', 'take', '_! _!', [0, 1]],
+  ['does not acquire free Leases if the intent is only to renew', 'keep', '_! _! _!', []],
+  ['renews the Leases that the cluster holds', 'keep', 'b b b', [0, 1, 2]],
+  ['renews two Leases while one API server is down', 'keep', 'b b', [0, 1]],
+  ['writes nothing if only one API server responds', 'take', 'b', []],
+  ['lets the Leases expire in favor of a better cluster', 'leave', 'b b b', []],
+  ['does not renew expired Leases if the intent is only to renew', 'keep', 'b! b! b!', []],
+  ['does not acquire the unexpired Leases of another cluster', 'take', 'a a a', []],
+  ['acquires the expired Leases of another cluster', 'take', 'a! a!', [0, 1]],
+  ['does not acquire an expired Lease while its holder still renews another', 'take', 'a! a', []],
+  ['stops renewing the third Lease if another cluster holds two', 'take', 'a a b', []],
+  ['acquires the expired third Lease if the cluster holds two', 'keep', 'b b a!', [0, 1, 2]],
+  ['yields to a more preferred cluster if each holds one Lease', 'take', 'a b', []],
+  ['keeps renewing against a less preferred cluster if each holds one Lease', 'take', 'c b', [1]],
+  ['does not acquire expired Leases whose holder uses other API servers', 'take', 'a!? a!?', []],
+  ['lets the holder change its set of API servers', 'keep', 'b? b? _!', [0, 1, 2]],
 ]
 for (const [name, wish, found, written] of WRITES) {
-  test(`cluster b: ${name}`, () => {
+  test(`selectLeasesToWrite ${name}`, () => {
     const votes = votesOf(found)
     const due = leasesToWrite({ members: ['a', 'b', 'c'], votes, nowMs: NOW_MS }, { self: 'b', wish, apiServers: OURS })
     assert.deepEqual(
@@ -54,17 +57,17 @@ const renewed = (uid: string, atMs: number) => {
   return afterAnswer(read, lease('2', uid), { sentMs: atMs + 100, answeredMs: atMs + 900 })
 }
 
-test('the second youngest renewal counts, from the read before it', () => {
+test('computeQuorumDeadlineMs starts at the read that preceded the second most recent renewal', () => {
   const votes = [renewed('one', 5000), renewed('two', 1000), renewed('three', 3000)]
   assert.equal(sureUntilMs('a', votes), 3000 + SURE_MS)
   assert.equal(sureUntilMs('b', votes), Number.NEGATIVE_INFINITY)
 })
 
-test('one API server under two names is one', () => {
+test('computeQuorumDeadlineMs counts an API server that is configured under two names once', () => {
   assert.equal(sureUntilMs('a', [renewed('one', 0), renewed('one', 0)]), Number.NEGATIVE_INFINITY)
 })
 
-test('Leases that a new process finds may have any age, however often it reads them', () => {
+test('computeQuorumDeadlineMs does not rely on Leases of unknown age found at startup, however often they are read', () => {
   const found = ['one', 'two'].map((uid) => {
     const first = afterAnswer(undefined, lease('1', uid), { sentMs: 0, answeredMs: 10 })
     return afterAnswer(first, lease('1', uid), { sentMs: 2000, answeredMs: 2010 })

@@ -1,64 +1,74 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The Leases of a strict GlobalService: one in each of three API servers. The cluster that holds two of them may serve.
+ * Implements leader election across clusters for a strict GlobalService. There is one Lease in each of three API
+ * servers, and the cluster that holds two of them may serve.
  *
  *   0 s   the holder sends a renewal
- *   10 s  the holder has stopped, unless it has renewed two Leases again (SURE_MS)
- *   15 s  another cluster may take a Lease that it has seen unchanged for so long (LEASE_MS)
+ *   10 s  the holder has stopped serving, unless it has renewed two Leases again (RENEW_DEADLINE_MS)
+ *   15 s  another cluster may acquire a Lease that it has seen unchanged for this long (LEASE_DURATION_MS)
  *
- * Nobody gives a Lease back early, because a speaker may still rely on it. All times are from one clock of our own that also
- * runs while the machine sleeps. The times in a Lease are for people.
+ * A Lease is never released early, because a speaker may still rely on it. All times come from one local clock that
+ * keeps running during suspend. The timestamps in a Lease are informational only.
  */
 
 export const API_SERVERS = 3
 export const MAJORITY = 2
-/** How long other clusters wait after a renewal. */
+/** Time after a renewal for which other clusters must wait before they acquire a Lease, in ms. */
 export const LEASE_MS = 15_000
-/** How long the holder relies on a renewal. The rest of LEASE_MS is for speakers and routers to withdraw. */
+/**
+ * Time for which the holder relies on a renewal, in ms. The rest of LEASE_DURATION_MS is left for speakers and routers
+ * to withdraw the routes.
+ */
 export const SURE_MS = 10_000
 
-/** A Lease as an API server has it. All fields are '' if there is none. */
+/** A strict GlobalService's Lease as stored in one API server. All fields are '' if the Lease does not exist. */
 export type StrictLease = Readonly<{
-  /** The name of a cluster. */
+  /** Name of the cluster that holds the Lease. */
   holder: string
   uid: string
   version: string
-  /** The names of the three API servers, as the holder knows them. */
+  /** Comma-separated names of the three API servers, as configured in the holder. */
   apiServers: string
 }>
 
-/** A Lease, and between which times somebody wrote this version. */
+/** A Lease together with the bounds on the local time at which this version was written. */
 export type Vote = StrictLease &
   Readonly<{
     notBeforeMs: number
     notAfterMs: number
-    /** When we sent the last request that showed this version. */
+    /** Time at which the last request that returned this version was sent. */
     askedMs: number
   }>
 
-/** `take`: our cluster should serve. `keep`: only if it does already. `leave`: another cluster should. */
+/**
+ * What the local cluster should do with the Leases: acquire them (`take`), renew them only if it already holds them
+ * (`keep`), or let them expire for another cluster (`leave`).
+ */
 export type Wish = 'take' | 'keep' | 'leave'
 
-/** When a request was sent, and when its answer came. */
+/** Times at which a request was sent and its response was received, in ms. */
 export type RoundTrip = Readonly<{ sentMs: number; answeredMs: number }>
 
 /**
- * What is known after the answer to a read. A new version is younger than the last request that showed the old one.
- * The first version that we see may have any age.
+ * Returns the observed Lease after a read. A new version must have been written after the last request that returned
+ * the old one. The first version observed may have any age.
  */
 export function afterAnswer(before: Vote | undefined, lease: StrictLease, { sentMs, answeredMs }: RoundTrip): Vote {
   if (before?.version === lease.version && before.uid === lease.uid) return { ...before, askedMs: sentMs }
   return { ...lease, notBeforeMs: before?.askedMs ?? Number.NEGATIVE_INFINITY, notAfterMs: answeredMs, askedMs: sentMs }
 }
 
-/** Returns what is known after our own write has succeeded: the new version is not older than the request. */
+/** Returns the observed Lease after a successful local write. The new version is no older than the request. */
 export function recordWrite(lease: StrictLease, { sentMs, answeredMs }: RoundTrip): Vote {
   return { ...lease, notBeforeMs: sentMs, notAfterMs: answeredMs, askedMs: sentMs }
 }
 
-/** Until when the cluster surely holds two Leases; a time in the past: it does not. */
+/**
+ * Returns the time in ms until which a cluster is guaranteed to hold two Leases. A time in the past means that it has
+ * no quorum.
+ */
 export function sureUntilMs(cluster: string, votes: readonly Vote[]): number {
-  // Two Secrets may lead to the same API server.
+  // Leases are deduplicated by UID, because two Secrets may point to the same API server.
   const own = new Map(votes.filter(({ holder }) => holder === cluster).map((vote) => [vote.uid, vote.notBeforeMs]))
   return ([...own.values()].toSorted((a, b) => b - a)[MAJORITY - 1] ?? Number.NEGATIVE_INFINITY) + SURE_MS
 }
@@ -66,12 +76,15 @@ export function sureUntilMs(cluster: string, votes: readonly Vote[]): number {
 export type Poll = Readonly<{
   /** Member clusters, in order of preference. */
   members: readonly string[]
-  /** Of the API servers that have just answered. */
+  /** Leases from the API servers that responded in the latest round. */
   votes: readonly Vote[]
   nowMs: number
 }>
 
-/** The cluster with the most Leases that have not ended, or the first of several with as many; null: all have ended. */
+/**
+ * Returns the cluster that holds the most unexpired Leases, with ties broken by order of preference. Returns null if
+ * all Leases have expired.
+ */
 export function frontRunner({ members, votes, nowMs }: Poll): string | null {
   const running = votes.filter((vote) => vote.holder !== '' && !hasEnded(vote, nowMs))
   const counts = [...Map.groupBy(running, ({ holder }) => holder)].map(([cluster, { length }]) => {
@@ -82,9 +95,11 @@ export function frontRunner({ members, votes, nowMs }: Poll): string | null {
 }
 
 /**
- * The Leases that our cluster writes now. Only the front runner writes, so a loser does not keep the third Lease, and two
- * clusters with one Lease each do not block each other. `apiServers` are the names that our cluster knows. A missing Lease is
- * created without a holder, and has to end like any other: somebody may have deleted it while a cluster relies on it.
+ * Returns the Leases that the local cluster should write now. `apiServers` are the locally configured API server names.
+ *
+ * Only the leading holder writes, so the loser does not keep the third Lease, and two clusters with one Lease each do
+ * not deadlock. A missing Lease is created without a holder and must expire like any other, because it may have been
+ * deleted while a cluster still relies on it.
  */
 export function leasesToWrite(
   poll: Poll,
@@ -98,7 +113,10 @@ export function leasesToWrite(
   return votes.filter((vote) => vote.version === '' || vote.holder === self || isFree(vote))
 }
 
-/** Whether the holder counts other API servers than we do. Then it may have two Leases that we do not see. */
+/**
+ * Returns whether the holder of a Lease uses a different set of API servers. It may then hold two Leases that the local
+ * cluster cannot see.
+ */
 export function isOfOthers({ holder, apiServers }: StrictLease, ours: string): boolean {
   return holder !== '' && apiServers !== ours
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides what we take from the spec of a GlobalService in a remote cluster, which may be compromised. Such a spec has one use:
- * our DNS servers must not deny its hostnames. It never reaches the balancer, ExternalDNS, health checks or our own Services.
+ * Restricts what is used from the spec of a GlobalService in a remote cluster, which may be compromised. A remote spec
+ * has one purpose: the local DNS servers must not return NXDOMAIN for its hostnames. It never affects the balancer,
+ * ExternalDNS, health checks or local Services.
  */
 import type { KubeObject } from '../lib/object.ts'
 import { listAt } from '../lib/unchecked.ts'
@@ -10,30 +11,36 @@ import type { GlobalService } from './global-service.ts'
 
 /** The copy of a GlobalService in one remote cluster. */
 export type RemoteCopy = Readonly<{
-  /** The cluster can be read now. Otherwise this is what it had last. */
+  /** Whether the cluster is currently readable. If not, this is its last known copy. */
   isAlive: boolean
   fingerprints: Fingerprints
-  /** The object with its spec; null if it has no hostnames, or if it exceeds the limits on what we store. */
+  /** The object with its spec, or null if it has no hostnames or exceeds the storage limits. */
   named: KubeObject | null
 }>
 
-/** The hostnames that remote copies of one GlobalService have. */
+/** The hostnames found in the remote copies of one GlobalService. */
 export type RemoteHostnames = Readonly<{
-  /** Valid, in lower case, sorted and without duplicates. */
+  /** Valid lower-case hostnames, sorted and without duplicates. */
   hostnames: readonly string[]
   /** False if a copy is invalid or was not stored, so that its cluster may serve further hostnames. */
   isComplete: boolean
 }>
 
-/** Resolvers forget a remote cluster's hostname this soon after the cluster was removed. It is the default of `spec.ttl`. */
+/**
+ * Maximum TTL of a remote cluster's hostname, so that resolvers drop it soon after the cluster is removed. It equals
+ * the default of `spec.ttl`.
+ */
 export const MAX_REMOTE_TTL_SECONDS = 10
 
 const HOSTNAMES_FIELD = 'spec.hostnames'
 const NO_HOSTNAMES = fingerprintOf([])
-/** The fields that decide to which cluster a hostname leads. `spec.clusters` includes the weights. */
+/** Spec fields that determine to which cluster a hostname resolves. `spec.clusters` includes the weights. */
 const ROUTING_FIELDS = ['spec.clusters', 'spec.policy', 'spec.strict']
 
-/** Collects the hostnames of all copies, except of those that have the same ones as our own copy, whose fingerprints are `own`. */
+/**
+ * Collects the hostnames of a GlobalService's remote copies. Skips copies whose hostnames equal those of the local
+ * copy, whose fingerprints are `local`.
+ */
 export function collectRemoteHostnames(copies: readonly RemoteCopy[], own: Fingerprints | null): RemoteHostnames {
   const differing = copies.filter((copy) => {
     const fingerprint = copy.fingerprints[HOSTNAMES_FIELD]
@@ -48,8 +55,9 @@ export function collectRemoteHostnames(copies: readonly RemoteCopy[], own: Finge
 }
 
 /**
- * Chooses the copy by which we answer for a GlobalService that our cluster lacks. Returns null if no copy is usable, or if the
- * copies disagree on where clients go: we cannot tell which cluster lies. Copies of readable clusters supersede the others.
+ * Chooses the remote copy from which DNS is served for a GlobalService that does not exist locally. Copies in readable
+ * clusters take precedence. Returns null if no copy is usable, or if the copies disagree on routing, because any of
+ * them may be forged.
  */
 export function chooseRemoteCopy(copies: readonly RemoteCopy[]): KubeObject | null {
   const candidates = copies.filter((copy) => isValid(copy) && copy.fingerprints[HOSTNAMES_FIELD] !== NO_HOSTNAMES)
@@ -57,13 +65,15 @@ export function chooseRemoteCopy(copies: readonly RemoteCopy[]): KubeObject | nu
   const chosen = current.find(isUsable)
   const agrees = ({ fingerprints }: RemoteCopy) =>
     ROUTING_FIELDS.every((field) => fingerprints[field] === chosen?.fingerprints[field])
-  // The status is dropped: it could name addresses for other clusters, and so evade the allowlist of its own cluster.
+  // The status is dropped because it could report addresses for other clusters and so bypass the allowlist of its
+  // cluster.
   return chosen?.named && current.every(agrees) ? { ...chosen.named, status: null } : null
 }
 
 /**
- * Returns the part of a remote spec that we act on. Every field is listed, so that the compiler asks for a decision about a new
- * one. `self` is our cluster, which is never a member, and `remoteClusters` are the names of all others.
+ * Returns the part of a remote spec that is safe to act on. Every field is listed, so that the compiler forces a
+ * decision about each new field. `self` is the local cluster, which is never a member, and `remoteClusters` are the
+ * names of all others.
  */
 export function restrictRemoteSpec(
   spec: GlobalService,
@@ -74,22 +84,23 @@ export function restrictRemoteSpec(
     namespace: spec.namespace,
     name: spec.name,
     createdMs: Number.MAX_SAFE_INTEGER,
-    // It would exempt an address from the allowlist.
+    // A remote spec.address would exempt that address from the allowlist.
     address: null,
-    // `collectRemoteHostnames` takes them from all copies.
+    // `collectRemoteHostnames` gathers the hostnames from all copies.
     hostnames: [],
     ttlSeconds: Math.min(spec.ttlSeconds, MAX_REMOTE_TTL_SECONDS),
     clusters: (spec.clusters ?? remoteClusters).filter((name) => name !== self),
     policy: spec.policy,
     weights: spec.weights,
-    // It would make us send requests of the remote cluster's choice to third clusters. The members report their health.
+    // A remote health check would make this cluster send attacker-chosen requests to third clusters. Members report
+    // their health instead.
     healthCheck: null,
     failbackMs: spec.failbackMs,
     isStrict: spec.isStrict,
   }
 }
 
-/** An invalid spec has no fingerprints of single fields. */
+/** Returns whether a remote copy has a valid spec. An invalid spec has no per-field fingerprints. */
 function isValid({ fingerprints }: RemoteCopy): boolean {
   return HOSTNAMES_FIELD in fingerprints
 }

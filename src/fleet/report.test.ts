@@ -31,11 +31,11 @@ const STATUS: FleetStatus = {
   problems: new Map([['c', { code: 'clocksDiffer', message: 'the clock of cluster c is wrong' }]]),
 }
 
-test('the others read what was written', () => {
+test('parseGlobalServiceStatus round-trips a serialized status', () => {
   assert.deepEqual(reportOf(JSON.parse(JSON.stringify(statusOf(STATUS)))), STATUS)
 })
 
-test('a cluster that has withdrawn has no rank', () => {
+test('serializeGlobalServiceStatus writes no rank for a cluster that has withdrawn its routes', () => {
   const status = statusOf({ ...STATUS, report: { ...STATUS.report, rank: null } })
   assert.deepEqual([status['announces'], status['rank']], [false, null])
   assert.equal(reportOf(status)?.report.rank, null)
@@ -43,39 +43,43 @@ test('a cluster that has withdrawn has no rank', () => {
 
 const NOTHING = { endpoints: 0, isDrained: false, rank: null, isConnected: false, sightings: new Map() }
 
-/** Name, fields of the status beside `cluster: b`, and the fields of the report that are not those of NOTHING. */
+/**
+ * Each case has a name, the status fields in addition to `cluster: b`, and the report fields that differ from
+ * EMPTY_REPORT.
+ */
 const CASES: readonly (readonly [name: string, status: object, report: object])[] = [
-  ['a status with nothing but a name', {}, {}],
-  ['a negative number of endpoints', { endpoints: -1 }, {}],
-  ['a part of an endpoint', { endpoints: 1.5 }, {}],
-  ['a number as text', { endpoints: '3' }, {}],
-  ['a rank without an announcement', { rank: 0 }, {}],
-  ['an announcement without a rank', { announces: true }, { rank: 0 }],
-  ['a text for true', { drained: 'true', connected: 'yes' }, {}],
-  ['members that are no list', { members: { cluster: 'a' } }, {}],
+  ['a status with only a cluster name', {}, {}],
+  ['a negative endpoint count', { endpoints: -1 }, {}],
+  ['a fractional endpoint count', { endpoints: 1.5 }, {}],
+  ['an endpoint count given as a string', { endpoints: '3' }, {}],
+  ['a rank without announces: true', { rank: 0 }, {}],
+  ['announces: true without a rank', { announces: true }, { rank: 0 }],
+  ['booleans given as strings', { drained: 'true', connected: 'yes' }, {}],
+  ['a members field that is not a list', { members: { cluster: 'a' } }, {}],
   [
-    'half a member, and one without a name',
+    'malformed and unnamed members',
     { members: [{ cluster: 'a', health: 'Fine', since: 'then' }, { health: 'Up' }, null, 7] },
     { sightings: new Map([['a', { health: 'unknown', sinceMs: 0, why: '' }]]) },
   ],
 ]
 
 for (const [name, status, report] of CASES) {
-  test(`of ${name}, the rest is read`, () => {
+  test(`parseGlobalServiceStatus falls back to defaults for ${name}`, () => {
     assert.deepEqual(reportOf({ cluster: 'b', ...status })?.report, { cluster: 'b', ...NOTHING, ...report })
   })
 }
 
 for (const status of [null, undefined, 'a', [], {}, { cluster: 7 }, { cluster: 'a b' }, { cluster: 'a'.repeat(64) }]) {
-  test(`${JSON.stringify(status)?.slice(0, 40)} is no status`, () => assert.equal(reportOf(status), null))
+  test(`parseGlobalServiceStatus returns null for ${JSON.stringify(status)?.slice(0, 40)}`, () =>
+    assert.equal(reportOf(status), null))
 }
 
-test('places that are none are not probed, and no more than three', () => {
+test('parseGlobalServiceStatus drops malformed probe addresses and keeps at most three', () => {
   const probeAt = ['localhost:80', '10.0.0.1', '10.0.0.1:80/x', 7, ...[1, 2, 3, 4].map((last) => `10.0.0.${last}:80`)]
   assert.deepEqual(reportOf({ cluster: 'b', probeAt })?.probeAt, ['10.0.0.1:80', '10.0.0.2:80', '10.0.0.3:80'])
 })
 
-test('however much a cluster says, little is kept, on one line', () => {
+test('parseGlobalServiceStatus truncates an oversized status and removes line breaks', () => {
   const members = Array.from({ length: 1000 }, (_, index) => ({
     cluster: `c${index}`,
     code: 'clocksDiffer',
@@ -87,7 +91,7 @@ test('however much a cluster says, little is kept, on one line', () => {
   assert.doesNotMatch(status.problems.get('c1')?.message ?? '', /\n/)
 })
 
-test('nothing that a cluster says makes us fail', () => {
+test('parseGlobalServiceStatus never throws on arbitrary input', () => {
   const key = fc.constantFrom(
     'cluster',
     'members',

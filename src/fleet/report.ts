@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a cluster says about a GlobalService, in the status of its own object. The other clusters read it there. */
+/**
+ * Serializes and parses the status of a GlobalService. Each cluster reports its state in the status of its copy, where
+ * the other clusters read it.
+ */
 import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
 import { type Fields, fieldAt, listAt, textAt } from '../lib/unchecked.ts'
 import { codeOf, type MemberProblem } from './problems.ts'
@@ -7,37 +10,40 @@ import type { Sighting } from './sighting.ts'
 
 export type ClusterReport = Readonly<{
   cluster: string
-  /** Endpoints of its Service that can serve. */
+  /** Number of the Service's endpoints that can serve. */
   endpoints: number
-  /** Somebody drains this cluster (model/fleet.ts). */
+  /** Whether an operator has drained this cluster with the annotation fleet.metallb.io/drain. */
   isDrained: boolean
-  /** Rank of its routes, 0 where all clusters announce alike; null: it has withdrawn them. */
+  /** Rank of the cluster's routes: 0 if all clusters announce equally, or null if it has withdrawn them. */
   rank: number | null
-  /** It reaches a member or an API server outside itself, or the witness. */
+  /** Whether the cluster reaches another member, a remote API server or the witness. */
   isConnected: boolean
-  /** By cluster. */
+  /** Health of each member as this cluster observes it, keyed by cluster. */
   sightings: ReadonlyMap<string, Pick<Sighting, 'health' | 'sinceMs' | 'why'>>
 }>
 
-/** The whole status of a GlobalService, but for its conditions. */
+/** The status of a GlobalService in one cluster, without its conditions. */
 export type FleetStatus = Readonly<{
   report: ClusterReport
-  /** Clusters that clients reach. */
+  /** Clusters that currently receive client traffic. */
   serving: readonly string[]
-  /** Who serves, and why not the others. */
+  /** Human-readable summary of which clusters serve and why the others do not. */
   message: string
-  /** Where others probe this cluster: `ip:port`, IPv6 in brackets. */
+  /** Addresses at which other clusters probe this one, as `ip:port` with IPv6 in brackets. */
   probeAt: readonly string[]
-  /** By cluster: the addresses of its Service, as last known. */
+  /** Last known Service addresses, keyed by cluster. */
   addresses: ReadonlyMap<string, readonly Ip[]>
-  /** By cluster. */
+  /** Problem of each member, keyed by cluster. */
   problems: ReadonlyMap<string, MemberProblem>
 }>
 
-/** More than anybody has. The others are left out, so that a hostile cluster cannot fill our memory. */
+/**
+ * Maximum number of members read from a status. It exceeds any real fleet and keeps a hostile cluster from exhausting
+ * memory.
+ */
 const MOST_MEMBERS = 100
 export const MOST_PLACES = 3
-/** One of each family, and some more. */
+/** Maximum number of addresses read per member: one for each IP family, with some headroom. */
 const MOST_ADDRESSES = 4
 const LONGEST_NAME = 63
 const LONGEST_TEXT = 400
@@ -46,7 +52,9 @@ const PLACE = /^(?:([\d.]{7,15})|\[([\da-f:.]{2,45})\]):\d{1,5}$/i
 
 const WORDS = { up: 'Up', down: 'Down', unknown: 'Unknown' } as const
 
-/** The status as it is written. Null removes a field. */
+/**
+ * Returns the `status` fields of a GlobalService as they are written to the API server. A null value removes the field.
+ */
 export function statusOf({ report, serving, message, probeAt, addresses, problems }: FleetStatus): Fields {
   const members = [...report.sightings].map(([cluster, { health, sinceMs, why }]) => {
     const problem = problems.get(cluster)
@@ -75,8 +83,9 @@ export function statusOf({ report, serving, message, probeAt, addresses, problem
 }
 
 /**
- * Reads what a cluster wrote. It may be hostile, older or newer: what is missing or cannot be read says that this cluster
- * does nothing and knows nothing, and texts and lists are cut. Null: it has written nothing yet.
+ * Parses the status of a GlobalService, which a hostile, older or newer cluster may have written. Missing or malformed
+ * fields default to inactive and unknown, and strings and lists are truncated. Returns null if the status has no valid
+ * cluster name, as before the first write.
  */
 export function reportOf(status: unknown): FleetStatus | null {
   const cluster = textAt(status, 'cluster')
@@ -110,7 +119,9 @@ export function reportOf(status: unknown): FleetStatus | null {
   }
 }
 
-/** The address in `ip:port`, IPv6 in brackets; undefined: it is something else. */
+/**
+ * Returns the IP of a probe address in the form `ip:port`, with IPv6 in brackets. Returns undefined if it is malformed.
+ */
 export function ipOf(place: unknown): Ip | undefined {
   const [, ipv4, ipv6 = ''] = (typeof place === 'string' && PLACE.exec(place)) || []
   return parseIp(ipv4 ?? ipv6)
@@ -131,7 +142,7 @@ function sightingIn(member: unknown): Pick<Sighting, 'health' | 'sinceMs' | 'why
   return { health, sinceMs, why: textAt(member, 'code') === '' ? shortTextAt(member, 'message') : '' }
 }
 
-/** Whether this can be the name of a cluster, which is also the value of a label. */
+/** Returns whether a string is a valid cluster name, which must also be a valid Kubernetes label value. */
 export function isName(text: string): boolean {
   return text.length <= LONGEST_NAME && /^[A-Za-z\d](?:[\w.-]*[A-Za-z\d])?$/.test(text)
 }
@@ -143,12 +154,14 @@ function countAt(value: unknown, key: string): number | undefined {
     : undefined
 }
 
-/** On one line, as it goes into our log and status. */
+/**
+ * Returns a string field truncated and without control characters, because it is copied into the local log and status.
+ */
 function shortTextAt(value: unknown, key: string): string {
   return cut(textAt(value, key), LONGEST_TEXT).replace(/\p{Cc}+/gu, ' ')
 }
 
-/** A copy: a slice alone would keep the whole text in memory. */
+/** Returns a truncated copy of a string. A plain slice would keep the whole string in memory. */
 function cut(text: string, length: number): string {
   return Buffer.from(text.slice(0, length)).toString()
 }

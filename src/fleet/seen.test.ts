@@ -8,25 +8,69 @@ const DOWN = { ...unseen(0), health: 'down', why: 'timeout' } as const
 const SILENT = { ...DOWN, isSilent: true }
 const SILENT_ONCE = { ...SILENT, health: 'up' } as const
 
-/** Name, what there is to see at 9, and `health since why`. */
+/** Each case has a name, the input at time 9, and the expected `health sinceMs reason`. */
 const CASES: readonly (readonly [string, Partial<Sight>, string])[] = [
   ['endpoints', { report: { endpoints: 1 } }, 'up 9 '],
-  ['the same as before', { report: { endpoints: 1 }, before: BEFORE }, 'up 5 '],
-  ['no endpoints any more', { report: { endpoints: 0 }, before: BEFORE }, 'down 9 it has no endpoints'],
-  ['a cluster that cannot be reached', { before: BEFORE }, 'unknown 9 '],
-  ['probes count more than endpoints', { probed: DOWN, report: { endpoints: 1 } }, 'down 9 timeout'],
-  ['probes also reach a cluster whose API server is away', { probed: DOWN }, 'down 9 timeout'],
-  ['nothing comes back: its network may be cut', { probed: SILENT }, 'unknown 9 timeout'],
-  ['nothing comes back once', { probed: SILENT_ONCE, report: { endpoints: 1 } }, 'up 9 timeout'],
-  ['nothing comes back once, and its cluster cannot be read', { probed: SILENT_ONCE }, 'unknown 9 timeout'],
-  ['nothing comes back from our own member', { probed: SILENT, isOwn: true }, 'down 9 timeout'],
-  ['before the first probes, what was seen last', { probed: unseen(0), before: BEFORE }, 'up 5 '],
   [
-    'but not after our own member has failed the first one',
+    'observeMemberHealth keeps the transition time while the health is unchanged',
+    { report: { endpoints: 1 }, before: BEFORE },
+    'up 5 ',
+  ],
+  [
+    'observeMemberHealth reports down when a member loses its endpoints',
+    { report: { endpoints: 0 }, before: BEFORE },
+    'down 9 it has no endpoints',
+  ],
+  [
+    'observeMemberHealth reports unknown for an unreachable cluster that is not probed',
+    { before: BEFORE },
+    'unknown 9 ',
+  ],
+  [
+    'observeMemberHealth prefers probe results to the reported endpoints',
+    { probed: DOWN, report: { endpoints: 1 } },
+    'down 9 timeout',
+  ],
+  [
+    "observeMemberHealth uses probe results while the cluster's API server is unavailable",
+    { probed: DOWN },
+    'down 9 timeout',
+  ],
+  [
+    'observeMemberHealth reports unknown when probes get no response, because the network may be partitioned',
+    { probed: SILENT },
+    'unknown 9 timeout',
+  ],
+  [
+    'observeMemberHealth keeps a readable member up after one probe without a response',
+    { probed: SILENT_ONCE, report: { endpoints: 1 } },
+    'up 9 timeout',
+  ],
+  [
+    'observeMemberHealth reports unknown for an unreadable member after one probe without a response',
+    { probed: SILENT_ONCE },
+    'unknown 9 timeout',
+  ],
+  [
+    'observeMemberHealth reports down when probes of the local member get no response',
+    { probed: SILENT, isOwn: true },
+    'down 9 timeout',
+  ],
+  [
+    'observeMemberHealth keeps the previous health until the first probes are conclusive',
+    { probed: unseen(0), before: BEFORE },
+    'up 5 ',
+  ],
+  [
+    'observeMemberHealth discards the previous health when the local member fails its first probe',
     { probed: { ...DOWN, health: 'unknown' }, before: BEFORE, isOwn: true },
     'unknown 9 timeout',
   ],
-  ['the first probes of a new member', { probed: unseen(0), report: { endpoints: 1 } }, 'unknown 9 '],
+  [
+    'observeMemberHealth reports unknown for a new member until the first probes are conclusive',
+    { probed: unseen(0), report: { endpoints: 1 } },
+    'unknown 9 ',
+  ],
 ]
 for (const [name, sight, expected] of CASES) {
   test(name, () => {

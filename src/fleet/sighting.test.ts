@@ -5,16 +5,31 @@ import { afterProbe, seenNow, unseen } from './sighting.ts'
 
 const MINUTE_MS = 60_000
 
-/** Name, probes (`+` good, `-` bad, `m` a minute passes), and the health after each probe: Up, Down, ? unknown. */
+/**
+ * Each case has a name, the probes (`+` success, `-` failure, `m` a minute passes), and the health after each probe (U
+ * up, D down, ? unknown).
+ */
 const CASES: readonly (readonly [string, string, string])[] = [
-  ['two good probes make a member up', '++', '?U'],
-  ['three bad ones make it down', '++---', '?UUUD'],
-  ['a single bad one changes nothing', '++--+---', '?UUUUUUD'],
-  ['it is up again after two', '++---++', '?UUUDDU'],
-  ['a new member that never answers is down', '---', '??D'],
-  ['the second fall doubles the good ones', '++---++---++++', '?UUUDDUUUDDDDU'],
-  ['the third doubles them again', '++---++---++++---+++++++', '?UUUDDUUUDDDDUUUDDDDDDDD'],
-  ['after ten quiet minutes nothing is left of it', '++---++---++++mmmmmmmmmm---++', '?UUUDDUUUDDDDUUUDDU'],
+  ['recordProbeResult marks a member up after two successful probes', '++', '?U'],
+  ['recordProbeResult marks a member down after three failed probes', '++---', '?UUUD'],
+  ['recordProbeResult keeps a member up while failures stay below the threshold', '++--+---', '?UUUUUUD'],
+  ['recordProbeResult marks a down member up again after two successful probes', '++---++', '?UUUDDU'],
+  ['recordProbeResult marks a new member down if all its probes fail', '---', '??D'],
+  [
+    'recordProbeResult doubles the success threshold when a member goes down a second time',
+    '++---++---++++',
+    '?UUUDDUUUDDDDU',
+  ],
+  [
+    'recordProbeResult doubles the success threshold again when a member goes down a third time',
+    '++---++---++++---+++++++',
+    '?UUUDDUUUDDDDUUUDDDDDDDD',
+  ],
+  [
+    'recordProbeResult resets flap damping after ten stable minutes',
+    '++---++---++++mmmmmmmmmm---++',
+    '?UUUDDUUUDDDDUUUDDU',
+  ],
 ]
 
 for (const [name, probes, expected] of CASES) {
@@ -36,7 +51,7 @@ for (const [name, probes, expected] of CASES) {
   })
 }
 
-test('when a cut link works again, the first good probe does not make the member fail', () => {
+test('observeMemberHealth does not report a member as down on the first successful probe after a partition', () => {
   let probed = unseen(0)
   const seen = '++sss++'.split('').map((sign) => {
     const outcome = { why: sign === 's' ? 'no answer' : '', isSilent: sign === 's' }

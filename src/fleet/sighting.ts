@@ -1,38 +1,52 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What one cluster sees of one member, from its probes. */
+/**
+ * Derives the health of a member cluster from health check results, with success and failure thresholds and flap
+ * damping.
+ */
 import type { HealthCheck } from './global-service.ts'
 
-/** `unknown`: too few probes so far, or nobody can tell. */
+/** Health of a member cluster. It is `unknown` if there are too few probe results, or if they are inconclusive. */
 export type MemberHealth = 'up' | 'down' | 'unknown'
 
 export type Sighting = Readonly<{
   health: MemberHealth
-  /** When `health` last changed, on the wall clock of the cluster that sees it. */
+  /** Time at which `health` last changed, on the wall clock of the observing cluster. */
   sinceMs: number
-  /** Why the last probe failed; '': it did not. */
+  /** Why the last probe failed, or '' if it succeeded. */
   why: string
-  /** Nothing at all came back from the last probe, or the last bad one while it is down, so its network may be cut, and the member fine. */
+  /**
+   * Whether the last probe, or the last failed probe while the member is down, got no response at all. The network may
+   * then be partitioned while the member is healthy.
+   */
   isSilent: boolean
-  /** How many probes in a row had the last result; negative for bad ones. */
+  /** Number of consecutive probes with the latest result: positive for successes, negative for failures. */
   inRow: number
-  /** When the member went down, in the last FLAPPING_MS. */
+  /** Times at which the member went down within the last FLAP_WINDOW_MS. */
   fallsMs: readonly number[]
 }>
 
-/** Each further fall in this time doubles the good probes that the member needs to be up again. */
+/**
+ * Flap damping window. Each additional transition to down within it doubles the number of successful probes needed to
+ * be up again.
+ */
 const FLAPPING_MS = 10 * 60_000
-/** At most 32 times as many: a member that answers again is not kept out for longer than it was unstable. */
+/**
+ * Maximum number of doublings of the success threshold (a factor of 32), so that a recovered member is not excluded for
+ * longer than it was unstable.
+ */
 const MOST_DOUBLINGS = 5
 
-/** A member that was not probed yet. */
+/** Returns the probe history of a member that has not been probed yet. */
 export function unseen(nowMs: number): Sighting {
   return { health: 'unknown', sinceMs: nowMs, why: '', isSilent: false, inRow: 0, fallsMs: [] }
 }
 
-/** What a probe brought. `why` is '' if it succeeded. */
+/** Result of one health probe. `reason` is '' if the probe succeeded. */
 export type ProbeOutcome = Pick<Sighting, 'why' | 'isSilent'>
 
-/** The sighting after a probe. */
+/**
+ * Returns a member's probe history after one more probe, applying the success and failure thresholds and flap damping.
+ */
 export function afterProbe(
   before: Sighting,
   { why, isSilent }: ProbeOutcome,
@@ -47,7 +61,8 @@ export function afterProbe(
     const falls = health === 'up' ? [...fallsMs, nowMs] : fallsMs
     return { health: 'down', sinceMs: nowMs, why, isSilent, inRow, fallsMs: falls }
   }
-  // A member that was silent and answers again has not failed: nobody knows until it has passed.
+  // A member that responds again after being unresponsive has not necessarily failed. Its health is unknown until it
+  // reaches the success threshold.
   const isReturning = health === 'down' && before.isSilent && why === ''
   return { ...before, why, isSilent: isSilent || isReturning, inRow, fallsMs }
 }
@@ -55,22 +70,24 @@ export function afterProbe(
 export type Seen = Pick<Sighting, 'health' | 'sinceMs' | 'why'>
 
 export type Sight = Readonly<{
-  /** It is the member of our own cluster. */
+  /** Whether the member is the local cluster. */
   isOwn: boolean
-  /** From the probes; undefined: nobody probes it. */
+  /** The member's probe history, or undefined if it is not probed. */
   probed: Sighting | undefined
-  /** What its cluster says; undefined: that cannot be read. */
+  /** The member cluster's report, or undefined if it cannot be read. */
   report: Readonly<{ endpoints: number }> | undefined
-  /** What was seen before. */
+  /** The previously observed health. */
   before: Seen | undefined
-  /** On the wall clock. */
+  /** Current time on the wall clock. */
   nowMs: number
 }>
 
 /**
- * What our cluster sees of a member now, from probes or from what the member's cluster says. Before the first probes have an
- * answer, the last one counts, also that of an earlier process, unless our own member fails one of them. If nothing comes back from
- * another cluster, nobody knows: at once if the cluster cannot be read either, else after as many probes as it takes to be down.
+ * Returns the current health of a member, from probes or else from the endpoint count that it reports.
+ *
+ * Until the first probes are conclusive, the previous health applies, even if a previous process recorded it, unless
+ * the local member fails a probe. If probes of a remote cluster get no response, its health is unknown: immediately if
+ * the cluster is also unreadable, and otherwise once the failure threshold is reached.
  */
 export function seenNow({ isOwn, probed, report, before, nowMs }: Sight): Seen {
   const isRefuted = isOwn && before?.health === 'up' && probed?.why !== ''

@@ -21,13 +21,13 @@ const OURS: LeaseView = { ...NOBODY, first: 'b', sureUntilWallMs: 1_234_999 }
 
 type Case = Readonly<{
   failback?: string
-  /** Fields of the status of a; null: a cannot be read. */
+  /** Status fields of cluster a, or null if it is unreadable. */
   a?: object | null
   b?: 'drained' | 'failing'
   leases?: LeaseView
 }>
 
-/** As b sees it, which is the second of two clusters. */
+/** Builds the evaluation input of cluster b, the less preferred of two clusters. */
 function situation({ failback = 'immediate', a = {}, b, leases = NOBODY }: Case): FleetSituation {
   const clusters = [{ name: 'a' }, { name: 'b' }]
   const spec = { policy: 'failover', strict: true, clusters, failback, healthCheck: { tcp: {} } }
@@ -60,30 +60,30 @@ function situation({ failback = 'immediate', a = {}, b, leases = NOBODY }: Case)
 
 const troubled = (code: string) => ({ members: [{ cluster: 'a', health: 'Up', code }] })
 const WISHES: readonly [string, Case, Wish][] = [
-  ['the preferred cluster is fine', {}, 'leave'],
-  ['its failback is manual', { failback: 'manual' }, 'keep'],
-  ['its failback is not due', { failback: '5m' }, 'keep'],
-  ['its failback is due', { failback: '1m' }, 'leave'],
-  ['it cannot be read', { a: null }, 'take'],
-  ['it is drained', { a: { drained: true } }, 'take'],
-  ['it has no endpoints', { a: { endpoints: 0 } }, 'take'],
-  ['it could not get two Leases', { a: troubled('noQuorum') }, 'take'],
-  ['it could not announce', { a: troubled('memberNotAnnounced') }, 'take'],
-  ['it lacks only one Lease', { a: troubled('quorumAtRisk') }, 'leave'],
-  ['its routers are slow, which is no reason to interrupt clients', { a: troubled('slowWithdrawal') }, 'leave'],
-  ['we are drained', { b: 'drained', failback: 'manual' }, 'leave'],
-  ['we are drained, and the other cluster is lost', { b: 'drained', a: null }, 'take'],
-  ['both are drained, so a switch would gain nothing', { b: 'drained', a: { drained: true } }, 'keep'],
-  ['we fail behind a cut line', { b: 'failing', a: null }, 'leave'],
+  ['the preferred cluster is healthy', {}, 'leave'],
+  ['the preferred cluster is healthy and failback is manual', { failback: 'manual' }, 'keep'],
+  ['failback to the preferred cluster is not yet due', { failback: '5m' }, 'keep'],
+  ['failback to the preferred cluster is due', { failback: '1m' }, 'leave'],
+  ['the preferred cluster is unreadable', { a: null }, 'take'],
+  ['the preferred cluster is drained', { a: { drained: true } }, 'take'],
+  ['the preferred cluster has no endpoints', { a: { endpoints: 0 } }, 'take'],
+  ['the preferred cluster cannot reach a quorum', { a: troubled('noQuorum') }, 'take'],
+  ['the preferred cluster cannot announce', { a: troubled('memberNotAnnounced') }, 'take'],
+  ['the preferred cluster cannot reach one Lease', { a: troubled('quorumAtRisk') }, 'leave'],
+  ['the preferred cluster only reports slow route withdrawal', { a: troubled('slowWithdrawal') }, 'leave'],
+  ['the local cluster is drained', { b: 'drained', failback: 'manual' }, 'leave'],
+  ['the local cluster is drained and the other one is unreachable', { b: 'drained', a: null }, 'take'],
+  ['both clusters are drained', { b: 'drained', a: { drained: true } }, 'keep'],
+  ['the local cluster is failing and isolated', { b: 'failing', a: null }, 'leave'],
 ]
 for (const [name, given, wish] of WISHES) {
-  test(`${name}: ${wish}`, () => {
+  test(`decideLeaseIntent returns ${wish} when ${name}`, () => {
     const scene = situation(given)
     assert.equal(wishOf(conclude(scene), scene), wish)
   })
 }
 
-test('while the specs differ, each cluster may put the other first, so it gives way only to one that serves', () => {
+test('decideLeaseIntent yields to a cluster with a different spec only if that cluster serves', () => {
   const problems = new Map([['a', { code: 'specsDiffer', message: '' } as const]])
   const scenes = [{}, { a: { traffic: 'a' } }].map((given) => ({ ...situation(given), problems }))
   assert.deepEqual(
@@ -107,7 +107,7 @@ function waysOf(given: Case) {
 
 const NO_ANSWER = "error('no cluster is known to hold the Leases of this name')"
 
-test('the holder announces, and its name and its balancer lead to it until a deadline', () => {
+test('single-active: the Lease holder announces, and its DNS and balancer point to it until a deadline', () => {
   assert.deepEqual(waysOf({ leases: OURS, a: null }), {
     announces: true,
     message: 'b serves; a cannot be reached',
@@ -116,7 +116,7 @@ test('the holder announces, and its name and its balancer lead to it until a dea
   })
 })
 
-test('the other cluster announces nothing, and leads to the holder', () => {
+test('single-active: the standby announces nothing, and its DNS and balancer point to the Lease holder', () => {
   assert.deepEqual(waysOf({ leases: { ...NOBODY, first: 'a' } }), {
     announces: false,
     message: 'a serves; b stands by',
@@ -125,24 +125,24 @@ test('the other cluster announces nothing, and leads to the holder', () => {
   })
 })
 
-test('the preferred cluster comes back, and does not begin beside one from which strict was removed in an emergency', () => {
+test('single-active: a returning preferred cluster does not acquire the Leases while a cluster with strict removed serves', () => {
   const problems = new Map([['a', { code: 'specsDiffer', message: '' } as const]])
   const scene = { ...situation({ a: { traffic: 'a' }, failback: 'manual' }), members: ['b', 'a'], problems }
   assert.equal(wishOf(conclude(scene), scene), 'keep')
 })
 
-test('a cluster that cannot see the Leases leads to the member that says it serves', () => {
+test('single-active: a cluster that cannot read the Leases points DNS to the member that reports serving', () => {
   const { announces, message, name } = waysOf({ a: { traffic: 'a' } })
   assert.deepEqual([announces, message, name], [false, 'a serves; b stands by', '192.0.2.1'])
 })
 
-test('Leases in our name that we are not sure of count for nothing', () => {
+test('single-active: a cluster does not serve on Leases in its name whose renewal is unconfirmed', () => {
   const { announces, message, name } = waysOf({ leases: { ...NOBODY, first: 'b' } })
   assert.deepEqual([announces, name], [false, `A "${NO_ANSWER}"`])
   assert.equal(message, 'no cluster serves; a and b stand by; the Leases have no holder yet')
 })
 
-test('a holder without endpoints does not serve', () => {
+test('single-active: a Lease holder without endpoints is not reported as serving', () => {
   const holders = [OURS, { ...NOBODY, first: 'a' }].map((leases) => situation({ leases, a: { endpoints: 0 } }))
   for (const scene of holders) {
     const { isServed, status } = conclude({ ...scene, own: { ...scene.own, endpoints: 0 } })

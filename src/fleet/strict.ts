@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `strict: true`: at most one cluster serves. The order of flaws.ts only says which cluster should, and the Leases (quorum.ts)
- * say which cluster may. Here, and only here, missing knowledge takes routes and names away.
+ * Implements single-active mode (`strict: true`), in which at most one cluster serves. The order in
+ * member-impairment.ts determines which cluster should serve, and the Leases (lease-quorum.ts) determine which cluster
+ * may. This is the only mode in which missing information withdraws routes and DNS answers.
  */
 import { list } from '../model/wording.ts'
 import { FLAWS } from './flaws.ts'
@@ -9,7 +10,7 @@ import type { FleetOutcome, FleetSituation, Ways } from './outcome-types.ts'
 import type { MemberCode, MemberProblem } from './problems.ts'
 import { API_SERVERS, MAJORITY, type StrictLease, type Wish } from './quorum.ts'
 
-/** With these problems, a cluster that got the Leases would serve nobody. */
+/** Problems with which a cluster could not serve even if it acquired the Leases. */
 const DISABLING: ReadonlySet<MemberCode | undefined> = new Set<MemberCode>([
   'noQuorum',
   'noSpeakerAsks',
@@ -20,8 +21,9 @@ const DISABLING: ReadonlySet<MemberCode | undefined> = new Set<MemberCode>([
 ])
 
 /**
- * Whether our cluster should have the Leases. A cluster that cannot be read counts as unknown, even if its application
- * answers: its fleet controller may be dead. If that cluster still serves, it keeps the Leases by renewing them.
+ * Decides whether the local cluster should acquire, renew or give up the Leases of a strict GlobalService. An
+ * unreadable cluster is treated as unknown even if its application responds, because its fleet controller may be dead.
+ * If that cluster still serves, it keeps the Leases by renewing them.
  */
 export function wishOf(
   { choices, memory, status }: Pick<FleetOutcome, 'choices' | 'memory' | 'status'>,
@@ -36,7 +38,8 @@ export function wishOf(
   })
   const ours = standings.find(({ name }) => name === self)
   if (!ours || standings.some(({ badness }) => badness < ours.badness)) return 'leave'
-  // A cluster with another spec may have another order, and wait for ours. But one that serves may not be strict.
+  // A cluster with a different spec may have a different order and be waiting for this cluster, so it has precedence
+  // only if it serves, possibly without being strict.
   const comesFirst = (name: string, place: number) =>
     problems.get(name)?.code === 'specsDiffer'
       ? said.get(name)?.serving.includes(name)
@@ -45,11 +48,14 @@ export function wishOf(
   if (preferred.length === 0) return 'take'
   const isDue = (name: string) =>
     failbackMs !== 'manual' && nowMs - (memory?.fineSinceMs.get(name) ?? nowMs) >= failbackMs
-  // A switch interrupts the service, so it is made only for a cluster that is fine.
+  // A switchover interrupts the service, so it is made only in favor of a healthy cluster.
   return ours.badness === 0 && preferred.some(({ name }) => isDue(name)) ? 'leave' : 'keep'
 }
 
-/** Where the Leases lead clients. A cluster that stands by announces nothing, so it is harmless to try its address. */
+/**
+ * Computes the route and targets of a strict GlobalService from the holder of its Leases. Standby clusters are listed
+ * as backups, which is harmless because they announce nothing.
+ */
 export function byLeases(
   scene: Pick<FleetSituation, 'self' | 'members' | 'said' | 'addresses' | 'leases'>,
   choices: FleetOutcome['choices'],
@@ -68,7 +74,10 @@ export function byLeases(
   }
 }
 
-/** Behind a cut line, a single Lease of another cluster may be all that we see. If we see none, the members are believed. */
+/**
+ * Returns the cluster that is believed to hold the Leases, or null. During a partition, a single Lease of another
+ * cluster may be all that is visible. If none is visible, the members' statuses are used.
+ */
 function holderOf({ self, said, leases }: Pick<FleetSituation, 'self' | 'said' | 'leases'>): string | null {
   if (leases && leases.sureUntilWallMs !== null) return self
   if (leases?.first && leases.first !== self) return leases.first
@@ -76,19 +85,22 @@ function holderOf({ self, said, leases }: Pick<FleetSituation, 'self' | 'said' |
 }
 
 type Findings = Readonly<{
-  /** Of the API servers for which there are Secrets. */
+  /** Names of the API servers for which Secrets exist. */
   names: readonly string[]
-  /** API servers that do not answer, or refuse. */
+  /** API servers that do not respond or that reject requests. */
   failures: readonly Readonly<{ name: string; why: string }>[]
-  /** Leases whose holder counts other API servers. */
+  /** Leases whose holder uses a different set of API servers. */
   strangers: readonly StrictLease[]
-  /** Two of the Leases are the same object. */
+  /** Whether two of the Leases are the same object, so that two Secrets point to one API server. */
   hasTwins: boolean
 }>
 
 const atRisk = (message: string): MemberProblem => ({ code: 'quorumAtRisk', message })
 
-/** What is wrong with the three API servers; null: nothing. */
+/**
+ * Returns a problem if the three Lease API servers cannot provide a quorum or if the quorum is at risk, and null
+ * otherwise.
+ */
 export function leaseProblem({ names, failures, strangers, hasTwins }: Findings): MemberProblem | null {
   if (names.length !== API_SERVERS) {
     const found = names.length === 0 ? 'none' : `Secrets for ${list(names)}`
@@ -102,7 +114,7 @@ export function leaseProblem({ names, failures, strangers, hasTwins }: Findings)
   if (strangers[0]) {
     const { holder, apiServers } = strangers[0]
     const message = `cluster ${holder} has its Leases in ${list(apiServers.split(','))}, and this cluster in ${list(names)}, so this cluster cannot take over; give all clusters the same three Secrets`
-    // With `noQuorum`, the holder does not let its Leases end for us.
+    // Reporting `noQuorum` keeps the holder from letting its Leases expire in favor of this cluster.
     return names.length - failures.length - strangers.length < MAJORITY
       ? { code: 'noQuorum', message }
       : atRisk(message)

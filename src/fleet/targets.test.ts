@@ -28,25 +28,36 @@ function flaws(flaw: MemberFlaw, ...members: readonly string[]): Pick<TargetScen
   }
 }
 
-/** Name, what differs, and the targets: those that serve with their weight, then the backups. */
+/**
+ * Each case has a name, input overrides, and the expected targets: serving clusters with their weights, then the
+ * backups.
+ */
 const CASES: readonly (readonly [string, Partial<TargetScene>, string])[] = [
-  ['failover: the first', {}, 'a1 | b c'],
-  ['failover: the first fails', flaws('failing', 'a'), 'b1 | c a'],
-  ['failover: the first is drained, the others fail', flaws('failing', 'b', 'c'), 'a1 | b c'],
+  ['failover selects the first cluster', {}, 'a1 | b c'],
+  ['failover selects the second cluster if the first fails', flaws('failing', 'a'), 'b1 | c a'],
+  ['failover keeps the first cluster if the others fail', flaws('failing', 'b', 'c'), 'a1 | b c'],
   [
-    'failover: another one still has the traffic',
+    'failover keeps a less preferred cluster that is still active',
     { choices: SCENE.choices.map((choice) => (choice.name === 'b' ? choice : { ...choice, rank: 5 })) },
     'b1 | a c',
   ],
-  ['failover: all fail', flaws('failing', ...MEMBERS), 'a1 | b c'],
-  ['failover: nobody knows of one that serves', flaws('unknown', ...MEMBERS), 'a1 b1 c1 |'],
+  ['failover selects the first cluster if all fail', flaws('failing', ...MEMBERS), 'a1 | b c'],
+  ['failover selects all clusters if none is known to serve', flaws('unknown', ...MEMBERS), 'a1 b1 c1 |'],
   ['all', ALL, 'a1 b1 c1 |'],
-  ['all: one is drained', { ...ALL, ...flaws('drained', 'b') }, 'a1 c1 | b'],
-  ['all: nobody has endpoints', { ...ALL, ...flaws('withoutEndpoints', ...MEMBERS) }, 'a1 b1 c1 |'],
-  ['weights: one without weight is a backup', WEIGHTED, 'a70 b20 | c'],
-  ['weights: only one without weight is left', { ...WEIGHTED, ...flaws('failing', 'a', 'b') }, 'c1 | a b'],
+  ['policy all makes a drained cluster a backup', { ...ALL, ...flaws('drained', 'b') }, 'a1 c1 | b'],
   [
-    'the address of one is unknown',
+    'policy all selects all clusters if none has endpoints',
+    { ...ALL, ...flaws('withoutEndpoints', ...MEMBERS) },
+    'a1 b1 c1 |',
+  ],
+  ['policy weighted makes a cluster with weight 0 a backup', WEIGHTED, 'a70 b20 | c'],
+  [
+    'policy weighted selects a cluster with weight 0 if the others fail',
+    { ...WEIGHTED, ...flaws('failing', 'a', 'b') },
+    'c1 | a b',
+  ],
+  [
+    'clusters without a known address are omitted',
     {
       addresses: new Map([
         ['b', IPS],
@@ -55,10 +66,10 @@ const CASES: readonly (readonly [string, Partial<TargetScene>, string])[] = [
     },
     'b1 |',
   ],
-  ['no address is known', { addresses: new Map() }, ' |'],
+  ['there are no targets if no address is known', { addresses: new Map() }, ' |'],
 ]
 for (const [name, fields, expected] of CASES) {
-  test(`${name}: ${expected}`, () => {
+  test(`selectTrafficTargets: ${name} (${expected})`, () => {
     const targets = targetsOf({ ...SCENE, ...fields })
     const serving = targets.flatMap(({ cluster, weight, isServing }) => (isServing ? `${cluster}${weight}` : []))
     const backups = targets.flatMap(({ cluster, isServing }) => (isServing ? [] : cluster))

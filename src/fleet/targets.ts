@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Where names and balancers send clients. They can choose among clusters that have an address of their own. */
+/**
+ * Selects the clusters to which DNS and the balancer send clients. They can distinguish only clusters that have
+ * separate addresses.
+ */
 import type { Ip } from '../lib/ip.ts'
 import type { Choice } from './decide.ts'
 import { FLAWS } from './flaws.ts'
@@ -8,13 +11,14 @@ import type { GlobalService } from './global-service.ts'
 export type Target = Readonly<{
   cluster: string
   ips: readonly Ip[]
-  /** Its share of the traffic, in proportion to those of the others. At least 1, also for a cluster with weight 0. */
+  /** Relative share of the traffic. It is at least 1, even for a cluster with weight 0. */
   weight: number
-  /** Clients are sent here. The others are backups, in this order. */
+  /** Whether clients are sent to this cluster. The other targets are backups, in list order. */
   isServing: boolean
   /**
-   * Only of our own cluster in a strict GlobalService: no client is sent here from this time on, in seconds since 1970. The
-   * DNS server and the balancer watch it themselves, because the fleet controller may be dead by then.
+   * Deadline in Unix seconds after which no client is sent here. Set only for the local cluster of a strict
+   * GlobalService. The DNS server and the balancer enforce it themselves, because the fleet controller may be dead by
+   * then.
    */
   untilSeconds?: number
 }>
@@ -23,15 +27,16 @@ export type TargetScene = Readonly<{
   service: Pick<GlobalService, 'policy' | 'weights'>
   /** All member clusters, in order of preference. */
   choices: readonly Choice[]
-  /** By cluster, as last known. */
+  /** Last known addresses, keyed by cluster. */
   addresses: ReadonlyMap<string, readonly Ip[]>
 }>
 
 const UNKNOWN = FLAWS.indexOf('unknown')
 
 /**
- * The clusters whose address is known, the best first. If something speaks against all of them, the least bad serve: a wrong
- * check must not leave a name without an answer. If nobody knows of one that serves, all that may do.
+ * Returns the member clusters with a known address as DNS and balancer targets, best first. If all are impaired, the
+ * least impaired serve, so that a faulty health check cannot leave a hostname without records. If no cluster is known
+ * to serve, all clusters of unknown health do.
  */
 export function targetsOf({ service, choices, addresses }: TargetScene): readonly Target[] {
   const weightOf = (cluster: string) => (service.policy === 'weighted' ? (service.weights.get(cluster) ?? 1) : 1)

@@ -8,7 +8,9 @@ type Fields = Partial<Standing>
 const FINE: Fields = {}
 const FAILING: Fields = { flaw: 'failing', why: 'status 500' }
 
-/** Failback, who serves, the members a, b, c, …, and the sentence. */
+/**
+ * Each case has the failback setting, the clusters that receive traffic, the members a, b, c, and the expected message.
+ */
 const CASES: readonly (readonly [GlobalService['failbackMs'], string, readonly Fields[], string])[] = [
   [0, 'abc', [FINE, FINE, FINE], 'a, b and c serve'],
   [0, 'a', [FINE, FINE, FINE], 'a serves; b and c stand by'],

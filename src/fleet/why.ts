@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Says in one sentence which clusters clients reach, and why not the others. */
+/** Formats `status.message` of a GlobalService: which clusters serve, and why the others do not. */
 import { list } from '../model/wording.ts'
 import type { MemberFlaw } from './flaws.ts'
 import type { GlobalService } from './global-service.ts'
@@ -8,12 +8,12 @@ import type { MemberCode } from './problems.ts'
 export type Standing = Readonly<{
   cluster: string
   flaw: MemberFlaw
-  /** Why its last probe failed; '': it did not, or nobody probes it. */
+  /** Why the member's last probe failed, or '' if it succeeded or the member is not probed. */
   why: string
   code: MemberCode | null
 }>
 
-/** In words for one cluster and for several. */
+/** A message fragment in its singular and plural forms. */
 type Clause = readonly [one: string, several: string]
 
 const CODES: Readonly<Partial<Record<MemberCode, Clause>>> = {
@@ -26,7 +26,7 @@ const CODES: Readonly<Partial<Record<MemberCode, Clause>>> = {
   notApplied: ['lacks the GlobalService', 'lack the GlobalService'],
 }
 
-/** Those of the clusters that clients reach against which nothing speaks but a drain. */
+/** Returns the clusters in `reached`, which receive traffic, that are neither failing nor of unknown health. */
 export function wellServing(reached: readonly string[], members: readonly Standing[]): readonly string[] {
   return reached.filter((name) => !members.some(({ cluster, flaw }) => cluster === name && isDoubtful(flaw)))
 }
@@ -35,7 +35,10 @@ function isDoubtful(flaw: MemberFlaw): boolean {
   return flaw === 'unknown' || flaw === 'failing'
 }
 
-/** Clients are led to the clusters `reached`. `members` are in the order of preference. */
+/**
+ * Formats the status message of a GlobalService, such as "b serves; a is drained". `reached` are the clusters that
+ * receive traffic, and `members` are in order of preference.
+ */
 export function whyServing(
   service: Pick<GlobalService, 'address' | 'failbackMs' | 'isStrict'>,
   reached: readonly string[],
@@ -64,7 +67,7 @@ export function whyServing(
 
 const UNREACHED: Clause = ['cannot be reached', 'cannot be reached']
 
-/** Adds whether clients are led there all the same, or may be. */
+/** Extends the clause of a non-serving cluster to state that it still receives traffic, or may. */
 function withTraffic(
   why: Clause,
   isReached: boolean,
@@ -72,12 +75,15 @@ function withTraffic(
 ): Clause {
   if (isReached) return [`gets traffic, but ${why[0]}`, `get traffic, but ${why[1]}`]
   if (why !== UNREACHED || isStrict) return why
-  // Its routes may stand, and its own DNS server may name it.
+  // Its routes may still be announced, and its DNS server may still return its address.
   const doubt = `${why[0]} and ${address ? 'may still announce' : 'may serve, too'}`
   return [doubt, doubt]
 }
 
-/** `failbackMs` is 0 for a cluster that is not preferred to the one that serves. */
+/**
+ * Returns the clause that explains why a member does not serve. `failbackMs` is 0 unless the member is preferred to the
+ * serving cluster.
+ */
 function clauseOf({ flaw, why, code }: Standing, failbackMs: GlobalService['failbackMs']): Clause {
   const known = code && CODES[code]
   if (known) return known

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The precondition of `strict`: routers must drop the routes of a speaker that has frozen or lost power before another cluster
- * can take the Leases. Such a speaker withdraws nothing, so only BFD or the BGP hold timer removes its routes.
+ * Checks the precondition of `strict`: routers must drop the routes of a speaker that has frozen or lost power before
+ * another cluster can acquire the Leases. That speaker sends no withdrawal, so only BFD or the BGP hold timer removes
+ * its routes.
  */
 import type { KubeObject } from '../lib/object.ts'
 import { textAt } from '../lib/unchecked.ts'
@@ -15,9 +16,12 @@ import { shorten } from '../model/wording.ts'
 import type { MemberProblem } from './problems.ts'
 import { LEASE_MS, SURE_MS } from './quorum.ts'
 
-/** A speaker checks its permits once a second, so it may freeze that long after a permit has ended, with its routes in place. */
+/**
+ * Interval at which a speaker checks its permits. It may freeze this long after a permit has expired, with its routes
+ * still announced.
+ */
 const PERMIT_CHECK_MS = 1000
-/** The longest time for which a router may keep the routes of a silent speaker. */
+/** Maximum time for which a router may retain the routes of an unresponsive speaker of a strict Service, in ms. */
 export const MAX_ROUTE_RETENTION_MS = LEASE_MS - SURE_MS - PERMIT_CHECK_MS
 const LIMIT = `${MAX_ROUTE_RETENTION_MS / 1000} s`
 
@@ -29,7 +33,10 @@ export type SessionCheck = Readonly<{
   problem: MemberProblem | null
 }>
 
-/** Checks the `status` of a BGPSessionState, which has the timers that the speaker and the router have negotiated. */
+/**
+ * Checks whether the router of a BGP session drops a frozen speaker's routes in time, using the negotiated timers in
+ * the `status` of a BGPSessionState.
+ */
 export function checkSession(status: unknown): SessionCheck {
   const [node, bgpPeer] = [textAt(status, 'node'), textAt(status, 'bgpPeer')]
   const isEstablished = textAt(status, 'bgpStatus') === 'Established'
@@ -47,7 +54,7 @@ function checkTimers(status: unknown, session: string): MemberProblem | null {
   const holdMs = negotiatedHoldMs || Number.POSITIVE_INFINITY
   const bfdStatus = textAt(status, 'bfdStatus')
   const bfdMs = (bfdStatus === 'up' && readMs('bfdDetectionTime')) || Number.POSITIVE_INFINITY
-  // RFC 4724 §4.2: the restart time begins when the router notices that the session has ended.
+  // RFC 4724 §4.2: the restart time begins when the router detects that the session has ended.
   const restartMs = readMs('gracefulRestartTime') ?? 0
   const retentionMs = Math.min(holdMs, bfdMs) + restartMs
   if (retentionMs <= MAX_ROUTE_RETENTION_MS) return null
@@ -74,7 +81,7 @@ function describeUnknown(why: string): MemberProblem {
   }
 }
 
-/** Which Services a BGPAdvertisement sends to which BGPPeers. Empty lists are no restriction. */
+/** The Services and BGPPeers to which a BGPAdvertisement applies. An empty list means no restriction. */
 export type AdvertisementScope = Readonly<{
   pools: readonly string[]
   poolSelectors: readonly Selector[]
@@ -82,7 +89,10 @@ export type AdvertisementScope = Readonly<{
   peers: readonly string[]
 }>
 
-/** Reads a BGPAdvertisement. The controller reports its errors; here an invalid requirement selects everything. */
+/**
+ * Parses the pools, selectors and peers of a BGPAdvertisement. An invalid selector requirement matches everything here;
+ * the controller reports the error.
+ */
 export function parseAdvertisementScope({ spec: given, metadata }: KubeObject): AdvertisementScope {
   const spec = (given ?? {}) as BGPAdvertisementSpec
   const reporter = new Report(metadata.namespace).about('BGPAdvertisement', metadata.name)
@@ -94,9 +104,12 @@ export function parseAdvertisementScope({ spec: given, metadata }: KubeObject): 
   }
 }
 
-/** By BGPPeer: its worst session. A slow one is worse than an unknown one, and any established one outranks one that is down. */
+/**
+ * Returns the worst session of each BGPPeer. A slow session is worse than one with unknown timers, and any established
+ * session takes precedence over one that is down.
+ */
 export function findWorstSessions(sessions: Iterable<SessionCheck>): ReadonlyMap<string, SessionCheck> {
-  // The order by node keeps the message the same, whichever order the events had.
+  // Sorting by node keeps the message independent of the order of watch events.
   const sorted = [...sessions].toSorted((a, b) => rateSession(a) - rateSession(b) || (a.node < b.node ? 1 : -1))
   return new Map(sorted.map((session) => [session.bgpPeer, session]))
 }
@@ -107,9 +120,9 @@ function rateSession({ isEstablished, problem }: SessionCheck): number {
 
 export type WithdrawalInputs = Readonly<{
   advertisements: readonly AdvertisementScope[]
-  /** IPAddressPools, by name. */
+  /** IPAddressPools, keyed by name. */
   pools: ReadonlyMap<string, Pick<KubeObject, 'metadata'>>
-  /** As `findWorstSessions` returns them. */
+  /** The worst session of each BGPPeer, from `findWorstSessions`. */
   sessions: ReadonlyMap<string, SessionCheck>
 }>
 
@@ -126,8 +139,9 @@ export function findWithdrawalProblem(service: KubeObject['metadata'], inputs: W
 }
 
 /**
- * The names of the BGPPeers that can get routes of the Service; null: all. If the advertisements do not fit the Service or the
- * sessions, as while a pool or a peer is renamed, all peers count. Node selectors are ignored, which also errs on the safe side.
+ * Returns the names of the BGPPeers that can receive routes of the Service, or null for all peers. All peers are
+ * assumed if the advertisements do not match the Service or the sessions, as happens while a pool or peer is renamed.
+ * Node selectors are ignored, which also errs on the safe side.
  */
 function selectPeers(
   { labels, annotations }: KubeObject['metadata'],

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Builds the content of our DNS zones from our own hostnames and those of remote clusters. This is the one place that keeps the
- * rule that no server denies a name which another cluster may serve: such a name gets an address or SERVFAIL.
+ * Builds the content of the DNS zones from local and remote hostnames. This file alone enforces the rule that no server
+ * returns NXDOMAIN for a name that another cluster may serve: the name gets an address or SERVFAIL.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { type HostnameClaim, type Hostnames, shareHostnames, zoneOf } from './hostnames.ts'
@@ -10,7 +10,10 @@ import type { FleetOutcome } from './outcome-types.ts'
 import { MAX_REMOTE_TTL_SECONDS, type RemoteHostnames } from './remote-spec.ts'
 import { contentOf, listAncestors, type NamedTargets, type RecordSet, recordsOf, type ZoneContent } from './zone.ts'
 
-/** `betterInformed` are clusters whose DNS servers know better than ours where clients should go. */
+/**
+ * The targets and TTL of a GlobalService's hostnames. `betterInformed` lists the clusters whose DNS servers know better
+ * than the local one where clients should go.
+ */
 type Answer = NamedTargets & Readonly<{ betterInformed: readonly string[] }>
 
 /** The hostnames of one GlobalService. Their records are cached, because each change rebuilds the whole zone. */
@@ -18,22 +21,31 @@ type Claim<T> = Readonly<{ source: T & Answer; records: Map<string, readonly Rec
 
 type ZoneNames = Readonly<{ names: Map<string, readonly RecordSet[]>; failing: Set<string> }>
 
-/** Each label of a remote hostname below its zone can add two record sets. Hostnames beyond this total get SERVFAIL. */
+/**
+ * Maximum total number of labels below the zone in remote hostnames. Each label can add two record sets. Hostnames
+ * beyond the limit get SERVFAIL.
+ */
 export const MAX_REMOTE_LABELS = 10_000
 
+/** Collects the hostnames of local and remote GlobalServices and builds the desired record sets of each DNS zone. */
 export class ZoneBuilder {
-  /** Both are keyed by the `namespace/name` of the GlobalService. */
+  /** Local and remote claims, both keyed by the `namespace/name` of the GlobalService. */
   readonly #own = new Map<string, Claim<HostnameClaim>>()
   readonly #remote = new Map<string, Claim<RemoteHostnames>>()
 
-  /** Stores the decision about a GlobalService of our cluster; null removes it. Returns whether the zones may change. */
+  /**
+   * Stores the evaluation of a local GlobalService, or removes it if null. Returns whether the zones may have changed.
+   */
   setOwn(key: string, outcome: FleetOutcome | null): boolean {
     if (!outcome?.service.hostnames.length) return this.#own.delete(key)
     const { createdMs, hostnames } = outcome.service
     return replace(this.#own, key, { createdMs, hostnames, ...extractAnswer(outcome) })
   }
 
-  /** Stores the hostnames of its remote copies. Without an outcome they get SERVFAIL. Returns whether the zones may change. */
+  /**
+   * Stores the hostnames of a GlobalService's remote copies, which get SERVFAIL if there is no evaluation. Returns
+   * whether the zones may have changed.
+   */
   setRemote(key: string, remote: RemoteHostnames, outcome: FleetOutcome | null): boolean {
     if (remote.hostnames.length === 0 && remote.isComplete) return this.#remote.delete(key)
     const answer = extractAnswer(outcome)
@@ -42,12 +54,12 @@ export class ZoneBuilder {
     return replace(this.#remote, key, { ...remote, ...answer, ttlSeconds, targets })
   }
 
-  /** Returns the hostnames in our own copy of a GlobalService. */
+  /** Returns the hostnames in the local copy of a GlobalService. */
   listOwnHostnames(key: string): readonly string[] {
     return this.#own.get(key)?.source.hostnames ?? []
   }
 
-  /** Returns the content of each zone, and the owners and problems of our own hostnames. */
+  /** Returns the content of each DNS zone, and the owners and problems of the local hostnames. */
   build(
     setup: DnsSetup,
     isEveryClusterRead: boolean,
@@ -63,7 +75,7 @@ export class ZoneBuilder {
         if (shouldDefer(claim.source, setup)) found.failing.add(hostname)
       }
       const hasAllRemoteNames = this.#addRemoteNames(found, { zone, setup, owners })
-      // A remote wildcard must not answer for the hostnames of another cluster that were left out.
+      // A remote wildcard must not match hostnames of another cluster that were left out.
       for (const hostname of hasAllRemoteNames ? [] : found.names.keys())
         if (hostname.startsWith('*.') && !owners.has(hostname)) found.failing.add(hostname)
       zones.set(zone, contentOf(zone, setup, { ...found, isComplete: isEveryClusterRead && hasAllRemoteNames }))
@@ -71,7 +83,7 @@ export class ZoneBuilder {
     return { ...hostnames, zones }
   }
 
-  /** Returns whether all remote hostnames of the zone are known and within the limit. */
+  /** Adds the remote hostnames of a zone. Returns whether all of them are known and within the limit. */
   #addRemoteNames(
     { names, failing }: ZoneNames,
     { zone, setup, owners }: Readonly<{ zone: string; setup: DnsSetup; owners: ReadonlyMap<string, string> }>,
@@ -84,12 +96,13 @@ export class ZoneBuilder {
       for (const hostname of claim.source.hostnames) {
         if (zoneOf(hostname, setup.zones) !== zone || owners.has(hostname) || servers.has(hostname)) continue
         const ancestors = listAncestors(hostname, zone)
-        // A remote cluster takes no name from our own GlobalServices, not even one that only a wildcard of theirs covers.
+        // A remote cluster cannot take over a name of a local GlobalService, even one that only a local wildcard
+        // covers.
         if (ancestors.some((ancestor) => owners.has(`*.${ancestor}`))) continue
         labels += ancestors.length
         if (labels > MAX_REMOTE_LABELS) return false
         const records = getRecords(claim, hostname)
-        // If remote copies of two GlobalServices have one hostname, we cannot tell which is right.
+        // If remote copies of two GlobalServices claim the same hostname, there is no way to know which is right.
         if (names.has(hostname) || records.length === 0 || shouldDefer(claim.source, setup)) failing.add(hostname)
         if (!names.get(hostname)?.length) names.set(hostname, records)
       }
@@ -105,7 +118,10 @@ function extractAnswer(outcome: FleetOutcome | null): Answer {
   return { ttlSeconds: service.ttlSeconds, targets, betterInformed }
 }
 
-/** SERVFAIL makes resolvers ask the next server. If no better informed cluster has one, our guess is better than no answer. */
+/**
+ * Returns whether to respond with SERVFAIL, which makes resolvers try the next server. If no better informed cluster
+ * has a DNS server, the local guess is better than no answer.
+ */
 function shouldDefer({ betterInformed }: Answer, { nameServers }: DnsSetup): boolean {
   return betterInformed.some((name) => nameServers.some(({ cluster }) => cluster === name))
 }

@@ -18,7 +18,7 @@ const target = (addresses: string, weight = 1, isServing = true): Target => {
   return { cluster: 'any', ips: ips(addresses), weight, isServing }
 }
 
-/** Names with their records, where every cluster is read. */
+/** Returns a zone input with these hostnames and records, for a fleet in which every cluster is readable. */
 function known(...names: readonly (readonly [string, readonly RecordSet[]])[]) {
   return { names: new Map(names), isComplete: true }
 }
@@ -27,11 +27,11 @@ function shown(sets: readonly RecordSet[]): readonly string[] {
   return sets.map(({ name, type, ttlSeconds, contents }) => `${name} ${ttlSeconds} ${type} ${contents.join(' & ')}`)
 }
 
-/** What stands in a list of records for the program that lists the name servers. */
+/** Replaces the Lua script of an NS record by the plain list of its name servers. */
 const servers = (line: string) =>
   line.replace(/NS "[^"]*" (.*) "}"/, (_, names: string) => `NS ${names.replace(/[",']/g, '')}`)
 
-test('who answers for the zone', () => {
+test('buildZoneContent and buildSoaRecord produce the NS, glue and SOA records of a zone', () => {
   assert.deepEqual(shown(contentOf(ZONE, SETUP, known()).sets).map(servers), [
     'lb.example.com. 3600 LUA NS ns-a.lb.example.com. ns-b.lb.example.com.',
     'ns-a.lb.example.com. 3600 A 192.0.2.53',
@@ -44,27 +44,39 @@ test('who answers for the zone', () => {
 })
 
 const NAMES: readonly (readonly [string, readonly Target[], readonly string[]])[] = [
-  ['one cluster serves', [target('192.0.2.10'), target('192.0.2.60', 1, false)], ['A 192.0.2.10']],
-  ['one with two families', [target('2001:db8::1 192.0.2.10')], ['A 192.0.2.10', 'AAAA 2001:db8::1']],
   [
-    'several by weight',
+    'returns a plain A record for a single serving cluster',
+    [target('192.0.2.10'), target('192.0.2.60', 1, false)],
+    ['A 192.0.2.10'],
+  ],
+  [
+    'returns A and AAAA records for a dual-stack cluster',
+    [target('2001:db8::1 192.0.2.10')],
+    ['A 192.0.2.10', 'AAAA 2001:db8::1'],
+  ],
+  [
+    'picks among several serving clusters by weight',
     [target('192.0.2.10', 70), target('192.0.2.60', 20)],
     [`LUA A "pickwrandom({{70,'192.0.2.10'}," "{20,'192.0.2.60'}})"`],
   ],
   [
-    'several, of which two have one address: it gets the weight of both',
+    'adds up the weights of clusters that share an address',
     [target('192.0.2.10', 70), target('192.0.2.60', 20), target('192.0.2.10', 5)],
     [`LUA A "pickwrandom({{75,'192.0.2.10'}," "{20,'192.0.2.60'}})"`],
   ],
   [
-    'several, of which one has IPv6',
+    'returns a plain AAAA record if only one cluster has IPv6',
     [target('192.0.2.10'), target('192.0.2.60 2001:db8::1')],
     ['AAAA 2001:db8::1', `LUA A "pickwrandom({{1,'192.0.2.10'}," "{1,'192.0.2.60'}})"`],
   ],
-  ['all share one address', [target('192.0.2.10'), target('192.0.2.10')], ['A 192.0.2.10']],
+  [
+    'returns a plain A record if all clusters share one address',
+    [target('192.0.2.10'), target('192.0.2.10')],
+    ['A 192.0.2.10'],
+  ],
 ]
 for (const [name, targets, expected] of NAMES) {
-  test(`names: ${name}`, () => {
+  test(`buildHostnameRecords ${name}`, () => {
     const own = shown(recordsOf(`shop.${ZONE}`, { ttlSeconds: 10, targets }))
     assert.deepEqual(
       own,
@@ -73,7 +85,7 @@ for (const [name, targets, expected] of NAMES) {
   })
 }
 
-test('names: of many clusters, no text in a record is longer than PowerDNS keeps whole', () => {
+test('buildHostnameRecords splits the Lua script for many clusters into strings of at most 255 characters', () => {
   const targets = Array.from({ length: 20 }, (_, index) =>
     target(`2001:db8:aaaa:bbbb:cccc:dddd:eeee:${1000 + index}`, 1000),
   )
@@ -83,19 +95,19 @@ test('names: of many clusters, no text in a record is longer than PowerDNS keeps
   assert.ok(texts.every((text) => text.length <= 255))
 })
 
-test('names: that of the zone itself has its programs beside that of the name servers', () => {
+test('buildZoneContent merges the LUA records of a hostname at the zone apex with the NS script', () => {
   const own = recordsOf(ZONE, { ttlSeconds: 10, targets: [target('192.0.2.10'), target('192.0.2.60')] })
   const [first = ''] = shown(contentOf(ZONE, SETUP, known([ZONE, own])).sets).map(servers)
   assert.match(first, /^lb\.example\.com\. 10 LUA NS ns-a\.lb\.example\.com\. .* & A "pickwrandom/)
 })
 
-test('names: without a known address, the name is kept as it is', () => {
+test('buildZoneContent preserves the existing records of a hostname without a known address', () => {
   const records = recordsOf(`shop.${ZONE}`, { ttlSeconds: 10, targets: [] })
   const { kept } = contentOf(ZONE, SETUP, known([`shop.${ZONE}`, records]))
   assert.deepEqual(kept, new Set(['shop.lb.example.com.']))
 })
 
-test('names: while a cluster cannot be read, no name is denied that it may have', () => {
+test('buildZoneContent adds SERVFAIL wildcards for unknown names while a cluster is unreadable', () => {
   const names = [`a.b.${ZONE}`, `*.c.${ZONE}`].map((name) => [name, []] as const)
   const { sets } = contentOf(ZONE, SETUP, { names: new Map(names), isComplete: false })
   const doubts = sets.filter(({ contents: [first = ''] }) => first.includes('cannot be read'))
@@ -113,19 +125,27 @@ const set = (name: string, type: string, ...contents: readonly string[]): Record
 })
 const FOUND = [set('@', 'SOA', 'a'), set('x', 'A', '1', '2'), set('y', 'A', '1')]
 const CHANGES: readonly (readonly [string, Partial<ZoneContent>, readonly string[]])[] = [
-  ['nothing, whatever the order', { sets: [set('y', 'A', '1'), set('x', 'A', '2', '1')] }, []],
-  ['another address', { sets: [set('x', 'A', '1', '2'), set('y', 'A', '3')] }, ['y 10 A 3']],
-  ['another TTL', { sets: [set('x', 'A', '1', '2'), { ...set('y', 'A', '1'), ttlSeconds: 5 }] }, ['y 5 A 1']],
-  ['another type', { sets: [set('x', 'A', '1', '2'), set('y', 'LUA', 'A')] }, ['y 10 A ', 'y 10 LUA A']],
-  ['a name that is gone', { sets: [set('x', 'A', '1', '2')] }, ['y 10 A ']],
-  ['a name that is kept', { sets: [set('x', 'A', '1', '2')], kept: new Set(['y']) }, []],
+  ['ignores the order of records', { sets: [set('y', 'A', '1'), set('x', 'A', '2', '1')] }, []],
+  ['replaces a changed address', { sets: [set('x', 'A', '1', '2'), set('y', 'A', '3')] }, ['y 10 A 3']],
+  [
+    'replaces a set with a changed TTL',
+    { sets: [set('x', 'A', '1', '2'), { ...set('y', 'A', '1'), ttlSeconds: 5 }] },
+    ['y 5 A 1'],
+  ],
+  [
+    'deletes the old set when the type changes',
+    { sets: [set('x', 'A', '1', '2'), set('y', 'LUA', 'A')] },
+    ['y 10 A ', 'y 10 LUA A'],
+  ],
+  ['deletes the records of a removed name', { sets: [set('x', 'A', '1', '2')] }, ['y 10 A ']],
+  ['does not delete the records of a preserved name', { sets: [set('x', 'A', '1', '2')], kept: new Set(['y']) }, []],
 ]
 for (const [name, wanted, expected] of CHANGES) {
-  test(`changes: ${name}`, () => {
+  test(`diffZoneRecords ${name}`, () => {
     const content = { sets: [], kept: new Set<string>(), ...wanted }
     const changes = changesOf(FOUND, content)
     assert.deepEqual(shown(changes), expected)
-    assert.deepEqual(changesOf(changed(FOUND, content), content), [], 'and then it is as wanted')
+    assert.deepEqual(changesOf(changed(FOUND, content), content), [], 'no changes may remain after the update')
   })
 }
 
@@ -150,7 +170,7 @@ test('contentOf adds no wildcard that is longer than a DNS name may be, which wo
   assert.ok(sets.every((one) => one.name.length <= 254))
 })
 
-test('changed answers SERVFAIL for a name without a known address, unless the server has records for it', () => {
+test('applyZoneContent adds SERVFAIL for a hostname without a known address, unless the server has records for it', () => {
   const content = contentOf(ZONE, SETUP, known([`shop.${ZONE}`, []]))
   const forShop = (found: readonly RecordSet[]) =>
     shown(changed(found, content)).filter((line) => line.startsWith('shop.'))

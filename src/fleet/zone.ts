@@ -1,47 +1,53 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a DNS server answers for a zone: who answers for it, and the addresses of the clusters that serve. */
+/**
+ * Builds the PowerDNS record sets of a zone (SOA, NS, glue, and the addresses of the serving clusters) and diffs them
+ * against a server's state.
+ */
 import { formatIp, type Ip } from '../lib/ip.ts'
 import { type DnsSetup, hostOf, NAME_SERVER_TTL_SECONDS, RECORD_TYPES } from './name-servers.ts'
 import type { Target } from './targets.ts'
 
-/** All records of one name and type, as the API of PowerDNS has them. */
+/** All DNS records of one name and type (an RRset), as the PowerDNS API represents them. */
 export type RecordSet = Readonly<{
-  /** With a dot at the end. */
+  /** Fully qualified owner name, with a trailing dot. */
   name: string
-  /** `LUA` is a program of PowerDNS, which answers as A or AAAA. */
+  /** Record type. A `LUA` record is a script that PowerDNS runs to produce the answer, such as A or AAAA records. */
   type: string
   ttlSeconds: number
-  /** None: there is no such set. */
+  /** Data of each record. An empty list means that the record set does not exist. */
   contents: readonly string[]
 }>
 
-/** What a GlobalService asks of its names. */
+/** The TTL and traffic targets for the hostnames of one GlobalService. */
 export type NamedTargets = Readonly<{ ttlSeconds: number; targets: readonly Target[] }>
 
 export type ZoneContent = Readonly<{
   sets: readonly RecordSet[]
-  /** Names whose targets are not known, with a dot at the end: what the server has for them stays. */
+  /** Fully qualified names whose targets are unknown. The server's existing records for them are preserved. */
   kept: ReadonlySet<string>
-  /** SERVFAIL for kept names. Each is written only if the server has no records for its name. */
+  /** SERVFAIL records for preserved names. Each is written only if the server has no records for its name. */
   placeholders?: readonly RecordSet[]
 }>
 
-/** For how long a resolver remembers that a name does not exist, in seconds: so soon a new one is found. */
+/** TTL for negative caching in seconds, which bounds how long a new hostname takes to become resolvable. */
 const ABSENT_TTL_SECONDS = 10
 
-/** RFC 1035, section 2.3.4, without the dot at the end. */
+/** Maximum length of a DNS name without the trailing dot (RFC 1035 §2.3.4). */
 const MAX_NAME_LENGTH = 253
 
 type ZoneInput = Readonly<{
-  /** The hostnames of this zone, without a dot at the end, with their records. No records: no address is known. */
+  /** Records of the zone, keyed by hostname without a trailing dot. An empty list means that no address is known. */
   names: ReadonlyMap<string, readonly RecordSet[]>
-  /** Those of `names` that get SERVFAIL, so that resolvers ask another server. */
+  /** The hostnames in `names` that get SERVFAIL, so that resolvers try another server. */
   failing?: ReadonlySet<string>
-  /** No other cluster can have hostnames that are not among `names`. Otherwise unknown names get SERVFAIL. */
+  /** Whether `names` includes all hostnames that any cluster may have. If not, unknown names get SERVFAIL. */
   isComplete: boolean
 }>
 
-/** Returns what the server should have in a zone. */
+/**
+ * Returns the desired content of a DNS zone: name server records, hostname records with expanded wildcards, and
+ * SERVFAIL records.
+ */
 export function contentOf(zone: string, setup: DnsSetup, input: ZoneInput): ZoneContent {
   const [names, failing] = [new Map(input.names), new Set(input.failing)]
   if (!input.isComplete && !names.has(`*.${zone}`)) {
@@ -51,7 +57,7 @@ export function contentOf(zone: string, setup: DnsSetup, input: ZoneInput): Zone
   const sets = [...nameServerSets(zone, setup)]
   const origins = expandWildcards(zone, names)
   for (const server of setup.nameServers) origins.delete(hostOf(server, zone))
-  // A resolver with QNAME minimisation (RFC 9156) asks for the parents of a name first, and may give up at a SERVFAIL.
+  // A resolver with QNAME minimisation (RFC 9156) queries the ancestors of a name first, and may give up on SERVFAIL.
   let parents: ReadonlySet<string> | undefined
   const isParentOfAnswer = (name: string) => {
     parents ??= new Set([...names.keys()].flatMap((one) => (failing.has(one) ? [] : listAncestors(one, zone))))
@@ -67,11 +73,11 @@ export function contentOf(zone: string, setup: DnsSetup, input: ZoneInput): Zone
       if (name !== zone && !isParentOfAnswer(name)) placeholders.push(buildServfailSet(name))
     }
   }
-  // A GlobalService may have the name of the zone itself, with programs beside that of the name servers.
+  // A GlobalService may use the zone apex, so its LUA records must be merged with the LUA record for the name servers.
   return { sets: [...Map.groupBy(sets, keyOf).values()].flatMap(united), kept, placeholders }
 }
 
-/** Returns the ancestors of a name up to and including its zone, the closest first. */
+/** Returns the ancestor domains of a DNS name up to and including its zone, closest first. */
 export function listAncestors(name: string, zone: string): readonly string[] {
   const ancestors: string[] = []
   for (let at = name; at.length > zone.length; ancestors.push(at)) at = at.slice(at.indexOf('.') + 1)
@@ -79,9 +85,10 @@ export function listAncestors(name: string, zone: string): readonly string[] {
 }
 
 /**
- * Maps each owner name that the zone needs to the hostname whose records it gets. A DNS wildcard only answers below the closest
- * name that exists (RFC 4592, section 3.3.1), so adding `a.b.zone` would end the answers of `*.zone` for `b.zone`, `c.b.zone` and
- * `c.a.b.zone`. The wildcard is therefore repeated at each of these levels, and adding a hostname never takes an answer away.
+ * Maps each owner name that the zone needs to the hostname whose records it gets. A DNS wildcard matches only below the
+ * closest existing name (RFC 4592 §3.3.1), so adding `a.b.zone` would stop `*.zone` from matching `b.zone`, `c.b.zone`
+ * and `c.a.b.zone`. The wildcard is therefore repeated at each of these levels, so that adding a hostname never removes
+ * an answer.
  */
 function expandWildcards(zone: string, names: ReadonlyMap<string, unknown>): Map<string, string> {
   const origins = new Map(names.keys().map((name) => [name, name]))
@@ -103,7 +110,10 @@ function renameSets(sets: readonly RecordSet[], name: string): readonly RecordSe
   return sets.map((set) => ({ ...set, name: `${name}.` }))
 }
 
-/** An error, after which resolvers ask another name server. PowerDNS logs its text. */
+/**
+ * Lua script that makes PowerDNS respond with SERVFAIL, so that resolvers try another name server. PowerDNS logs the
+ * error text.
+ */
 const DOUBT = `"error('not known here, or a cluster cannot be read that may serve this name')"`
 
 function buildServfailSet(name: string): RecordSet {
@@ -117,7 +127,7 @@ function united([first, ...others]: readonly RecordSet[]): readonly RecordSet[] 
   return [{ ...first, ttlSeconds, contents: [first, ...others].flatMap(({ contents }) => contents) }]
 }
 
-/** The first record of a new zone. The server counts its serial number. */
+/** Returns the SOA record of a new zone. The server increments its serial number. */
 export function startOf(zone: string, { nameServers: [first] }: DnsSetup): RecordSet {
   const host = first ? hostOf(first, zone) : zone
   const times = ['3600', '600', '604800', String(ABSENT_TTL_SECONDS)]
@@ -126,8 +136,9 @@ export function startOf(zone: string, { nameServers: [first] }: DnsSetup): Recor
 }
 
 /**
- * The list of name servers is long, and whoever forges the sender of a question by UDP must not send it to somebody else. PowerDNS
- * has no setting for that. But it tells resolvers to ask by TCP if an answer is longer than 512 bytes, as these names are.
+ * Lua prefix that forces NS queries to use TCP, because the long NS response could be abused for amplification with a
+ * spoofed UDP source. PowerDNS has no setting for this, but it truncates responses over 512 bytes, which these dummy
+ * names exceed.
  */
 const ONLY_BY_TCP = `;local x=(('x'):rep(60)..'.'):rep(4) if not tcp then return {x..'1.',x..'2.',x..'3.'} end return `
 
@@ -140,15 +151,15 @@ function nameServerSets(zone: string, { nameServers }: DnsSetup): readonly Recor
       return { name, type, ttlSeconds, contents: ips.map(formatIp) }
     }),
   )
-  // A text in a record has 255 characters at most, so the program is in parts.
+  // A character string in a record is limited to 255 characters, so the script is split into parts.
   const program = [`${ONLY_BY_TCP}{`, ...[...hosts.keys()].map((name) => `'${name}',`), '}']
   const servers = { name: `${zone}.`, type: 'LUA', ttlSeconds, contents: [`NS "${program.join('" "')}"`] }
   return [servers, ...glue.filter(({ contents }) => contents.length > 0)]
 }
 
 /**
- * The records of a name. One address is in each answer: resolvers shuffle the addresses of an answer, and would give every
- * cluster the same share. There are no records if no address is known.
+ * Returns the DNS records of one hostname, or none if no address is known. Each response contains a single address,
+ * picked by weight, because resolvers shuffle multiple addresses and would give every cluster the same share.
  */
 export function recordsOf(hostname: string, { ttlSeconds, targets }: NamedTargets): readonly RecordSet[] {
   const name = `${hostname}.`
@@ -160,16 +171,19 @@ export function recordsOf(hostname: string, { ttlSeconds, targets }: NamedTarget
   )
   const programs = choices.flatMap(({ type, weighted }) => {
     const pairs = weighted.map(([address, weight]) => `{${weight},'${address}'}`)
-    // In parts, as above: PowerDNS would split it anywhere, and put a space there.
+    // The script is split explicitly, because PowerDNS would split a long string anywhere and insert a space.
     return pairs.length > 1 ? `${type} "pickwrandom({${pairs.join('," "')}})"` : []
   })
   return programs.length === 0 ? plain : [...plain, { name, type: 'LUA', ttlSeconds, contents: programs }]
 }
 
-/** Like DOUBT, for a strict GlobalService. */
+/** Lua statement that causes SERVFAIL for a strict GlobalService without a known Lease holder. */
 const NOBODY = `error('no cluster is known to hold the Leases of this name')`
 
-/** Null: the answer needs no time limit, because it names another cluster, or because the GlobalService is not strict. */
+/**
+ * Returns the Lua records of a strict GlobalService, which cause SERVFAIL after the local deadline or without a Lease
+ * holder. Returns null if no deadline is needed, because another cluster serves or the GlobalService is not strict.
+ */
 function strictPrograms(targets: readonly Target[]): readonly string[] | null {
   const serving = targets.find(({ isServing }) => isServing)
   if (!serving) return targets.length === 0 ? null : RECORD_TYPES.map(([, type]) => `${type} "${NOBODY}"`)
@@ -180,7 +194,10 @@ function strictPrograms(targets: readonly Target[]): readonly string[] | null {
   })
 }
 
-/** By address. Clusters that share an address are one choice. */
+/**
+ * Returns the total weight of the serving targets for each address of one IP family. Clusters that share an address
+ * form one entry.
+ */
 function weightsOf(family: Ip['family'], targets: readonly Target[]): ReadonlyMap<string, number> {
   const weights = new Map<string, number>()
   for (const { ips, weight, isServing } of targets) {
@@ -190,7 +207,10 @@ function weightsOf(family: Ip['family'], targets: readonly Target[]): ReadonlyMa
   return weights
 }
 
-/** The sets that have to be written, so that a server which has `found` has `wanted`. One without contents is removed. */
+/**
+ * Returns the record sets to write to bring a DNS zone from `current` to `desired`. A set without contents is a
+ * deletion.
+ */
 export function changesOf(found: readonly RecordSet[], wanted: ZoneContent): readonly RecordSet[] {
   const before = new Map(found.map((set) => [keyOf(set), set]))
   const gone = othersIn(found, wanted).filter((set) => !isKept(set, wanted))
@@ -201,7 +221,7 @@ export function changesOf(found: readonly RecordSet[], wanted: ZoneContent): rea
   ]
 }
 
-/** What a server that had `found` has after these changes. */
+/** Returns the record sets that a DNS zone has after it is updated from `current` to `desired`. */
 export function changed(found: readonly RecordSet[], wanted: ZoneContent): readonly RecordSet[] {
   const staying = othersIn(found, wanted).filter((set) => isKept(set, wanted))
   return [...wanted.sets, ...staying, ...findMissingPlaceholders(found, wanted)]
@@ -223,7 +243,7 @@ function othersIn(found: readonly RecordSet[], { sets }: ZoneContent): readonly 
 
 function isKept({ name, type, contents }: RecordSet, { kept, placeholders }: ZoneContent): boolean {
   if (!kept.has(name)) return type === 'SOA'
-  // An earlier SERVFAIL must go when the name becomes the parent of another one.
+  // An earlier SERVFAIL record must be removed when its name becomes the parent of another name.
   const isServfail = contents.every((content) => content.endsWith(DOUBT))
   return !isServfail || (placeholders ?? []).some((one) => one.name === name)
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Awareness } from './awareness.ts'
 
-test('the score stays between 0 and below its bound, and stretches time', () => {
+test('LocalHealthAwareness clamps the health score between 0 and its maximum, and scales timeouts by it', () => {
   const awareness = new Awareness(8)
   const rows: readonly (readonly [number, number, number])[] = [
     [0, 0, 1_000],

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Our own health score (Lifeguard's local health); 0 is healthy. A member that is late, cut off or accused by others
- * suspects others more slowly: its probes take `score + 1` times as long.
+ * Tracks this member's local health score (Lifeguard; `awareness` in memberlist), where 0 is healthy. A member that is
+ * slow, partitioned or suspected by others becomes slower to suspect them: its probes take `score + 1` times as long.
  */
 export class Awareness {
   readonly #bound: number
   #score = 0
 
-  /** The score stays below `bound`. */
+  /** Creates a health score that starts at 0 and stays below the given multiplier. */
   constructor(bound: number) {
     this.#bound = bound
   }

@@ -13,13 +13,13 @@ const LIMITS: readonly (readonly [number, number])[] = [
 ]
 
 for (const [members, limit] of LIMITS) {
-  test(`in a ring of ${members} each message goes out ${limit} times`, () =>
+  test(`computeRetransmitLimit returns ${limit} transmissions for a cluster of ${members} members`, () =>
     assert.equal(retransmitLimit(4, members), limit))
 }
 
 const WIDE = { roomBytes: 1_400, overheadBytes: 2, most: 255 }
 
-/** A message that repeats one letter. */
+/** Returns a message that consists of one repeated letter. */
 function message(letter: string, length = 10): Uint8Array {
   return Buffer.alloc(length, letter)
 }
@@ -28,7 +28,7 @@ function letters(taken: readonly Uint8Array[]): string {
   return taken.map((bytes) => String.fromCharCode(bytes[0] ?? 0)).join('')
 }
 
-test('those told least go first, of these the newest, each as often as the limit says', () => {
+test('BroadcastQueue sends the least-transmitted messages first, newest first among equals, until the retransmit limit', () => {
   const queue = new Broadcasts()
   for (const letter of 'abc') queue.queue(letter, message(letter))
   assert.equal(letters(queue.take({ ...WIDE, roomBytes: 24 }, 2)), 'cb')
@@ -37,7 +37,7 @@ test('those told least go first, of these the newest, each as often as the limit
   assert.deepEqual([letters(queue.take(WIDE, 2)), queue.size], ['', 0])
 })
 
-test('news about the same member take the place of older ones', () => {
+test('BroadcastQueue replaces a queued update with a newer one about the same member', () => {
   const queue = new Broadcasts()
   queue.queue('x', message('o'))
   queue.queue('y', message('y'))
@@ -51,14 +51,14 @@ test('news about the same member take the place of older ones', () => {
 
 const ROOMS: readonly (readonly [string, number, string])[] = [
   ['none', 0, ''],
-  ['less than the smallest', 11, ''],
-  ['just the smallest', 12, 's'],
-  ['not both', 113, 'l'],
+  ['neither, if the budget is one byte short', 11, ''],
+  ['only the smaller one, if just that fits', 12, 's'],
+  ['only the newer one, if both do not fit', 113, 'l'],
   ['both', 114, 'ls'],
 ]
 
 for (const [name, roomBytes, taken] of ROOMS) {
-  test(`room for messages of 10 and 100 bytes with 2 each: ${name}`, () => {
+  test(`BroadcastQueue selects from a 10-byte and a 100-byte message by byte budget: ${name}`, () => {
     const queue = new Broadcasts()
     queue.queue('s', message('s', 10))
     queue.queue('l', message('l', 100))
@@ -66,13 +66,13 @@ for (const [name, roomBytes, taken] of ROOMS) {
   })
 }
 
-test('no more than a packet can count', () => {
+test('BroadcastQueue returns at most the 255 messages that a compound packet can hold', () => {
   const queue = new Broadcasts()
   for (let i = 0; i < 300; i++) queue.queue(`m${i}`, message('m', 1))
   assert.equal(queue.take({ roomBytes: 60_000, overheadBytes: 2, most: 255 }, 9).length, 255)
 })
 
-test('while nobody takes anything, a member that changes without end leaves no heap behind', () => {
+test('BroadcastQueue does not leak memory when one member is updated repeatedly and nothing is sent', () => {
   const queue = new Broadcasts()
   const before = process.memoryUsage().heapUsed
   for (let i = 0; i < 200_000; i++) queue.queue('x', message('x', 100))

@@ -1,22 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * News for the whole ring. Each message travels with so many packets to random members that, with a probability that
- * grows with `retransmitMult`, every member has heard it; then it is dropped. News about a member replaces older news
- * about it. The messages that were sent least go first, and of these the newest.
+ * Queue of membership updates to gossip (`TransmitLimitedQueue` in memberlist). Each message is piggybacked on a
+ * limited number of packets to random members and then dropped; a higher `retransmitMult` raises the probability that
+ * every member receives it. A new update about a member replaces the queued one. Messages with the fewest transmissions
+ * are sent first, and among those the newest.
  */
 type Entry = { readonly about: string; readonly bytes: Uint8Array; transmits: number; stale: boolean }
 
-/** How many messages that are too large for the rest of a packet are skipped before those sent more often are tried. */
+/**
+ * Maximum number of messages skipped because they do not fit in the packet, before messages with more transmissions are
+ * tried.
+ */
 const MOST_MISSES = 32
 
-/** `retransmitMult × ⌈log10(members + 1)⌉`. */
+/** Returns how many times a broadcast is transmitted: `retransmitMult × ⌈log10(members + 1)⌉`. */
 export function retransmitLimit(retransmitMult: number, members: number): number {
   return retransmitMult * Math.ceil(Math.log10(members + 1))
 }
 
+/** Queues membership updates until each has been gossiped the required number of times. */
 export class Broadcasts {
   readonly #byName = new Map<string, Entry>()
-  /** By number of transmissions; the newest last. */
+  /** Queued messages, indexed by their number of transmissions. The newest is last in each tier. */
   readonly #tiers: Entry[][] = []
 
   get size(): number {
@@ -41,7 +46,10 @@ export class Broadcasts {
     this.#byName.delete(about)
   }
 
-  /** Takes at most `most` messages, of at most `roomBytes` in total, each counted with `overheadBytes` more. */
+  /**
+   * Returns the messages for the next packet, within the budget's limits on count and total bytes, where each message
+   * costs an extra `overheadBytes`. A message is dropped from the queue after `limit` transmissions.
+   */
   take(room: Readonly<{ roomBytes: number; overheadBytes: number; most: number }>, limit: number): Uint8Array[] {
     const taken: Entry[] = []
     let free = room.roomBytes - room.overheadBytes
@@ -74,7 +82,7 @@ export class Broadcasts {
   #put(entry: Entry): void {
     const entries = (this.#tiers[entry.transmits] ??= [])
     entries.push(entry)
-    // While nothing is taken, replaced news would pile up.
+    // Compact the tier, because superseded updates would accumulate while nothing is sent.
     if (entries.length <= 2 * this.#byName.size + 16) return
     this.#tiers[entry.transmits] = entries.filter(({ stale }) => !stale)
   }

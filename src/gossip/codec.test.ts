@@ -79,7 +79,7 @@ const EXPECTED: Readonly<Record<string, GossipMessage>> = {
 }
 
 for (const [name, hex] of MESSAGES) {
-  test(`${name}: decoded, encoded byte for byte as memberlist does, truncated at every byte`, () => {
+  test(`gossip codec matches memberlist byte for byte and detects every truncation of the message "${name}"`, () => {
     const bytes = fromHex(hex)
     const message = decodeMessage(bytes)
     assert.deepEqual(message, EXPECTED[name])
@@ -91,14 +91,14 @@ for (const [name, hex] of MESSAGES) {
   })
 }
 
-test('a user message is its bare bytes', () => {
+test('gossip codec encodes a user message as the type byte followed by the raw payload', () => {
   const message = { type: 'user', bytes: fromHex('0102') } as const
   assert.equal(toHex(encodeMessage(message)), '080102')
   assert.deepEqual(decodeMessage(fromHex('080102')), message)
   assert.deepEqual(decodeMessage(fromHex('08')), { type: 'user', bytes: NONE })
 })
 
-test('what is decoded does not share the memory of what arrived', () => {
+test('decodeGossipMessage returns messages that do not share memory with the input buffer', () => {
   for (const hex of [...MESSAGES.map(([, bytes]) => bytes), '080102']) {
     const arrived = Buffer.from(hex, 'hex')
     const message = decodeMessage(arrived)
@@ -109,67 +109,107 @@ test('what is decoded does not share the memory of what arrived', () => {
 
 const PING = { type: 'ping', sequence: 0, node: '', ...NO_SOURCE } as const
 const WRONG = { malformed: 'wrongField' }
-/** The results of memberlist v0.5.1 for the same bytes, unless `stricter` says otherwise. */
+/** The expected values are the results of memberlist v0.5.1 for the same bytes, except in cases marked as stricter. */
 const CASES: readonly (readonly [string, string, object])[] = [
-  ['no fields', '0080', PING],
-  ['a field that is nothing', '0081a55365714e6fc0', PING],
-  ['a field of tomorrow', '0082a161c70300010203a55365714e6f05', { ...PING, sequence: 5 }],
-  ['a field name in other case', '0081a57365716e6f01', PING],
-  ['a name of new text', '0081d9055365714e6f05', { ...PING, sequence: 5 }],
-  ['a number of 8 bytes that fits', '0081a55365714e6fcf0000000000000001', { ...PING, sequence: 1 }],
-  ['a signed number that fits', '0081a55365714e6fd201000000', { ...PING, sequence: 16_777_216 }],
-  ['bin in place of raw', '0081a44e6f6465c40161', { ...PING, node: 'a' }],
-  ['bytes behind the message', '0081a55365714e6f01ffff', { ...PING, sequence: 1 }],
-  ['one field twice', '0082a55365714e6f01a55365714e6f02', { ...PING, sequence: 2 }],
-  ['a sequence of more than 32 bits', '0081a55365714e6fcf0000000100000000', WRONG],
-  ['a sequence of −1', '0081a55365714e6fff', WRONG],
-  ['a sequence of −1 in 8 bytes', '0081a55365714e6fd3ffffffffffffffff', WRONG],
-  ['a sequence that is a float', '0081a55365714e6fcb3ff0000000000000', WRONG],
-  ['a sequence that is true', '0081a55365714e6fc3', WRONG],
-  ['a sequence that is an array', '0081a55365714e6f90', WRONG],
-  ['a name that is a number', '0081a44e6f646505', WRONG],
-  ['a port of 65,536', '0481a4506f7274ce00010000', WRONG],
-  ['alive with incarnation wrap', '0481ab496e6361726e6174696f6ecf0000000100000000', WRONG],
-  ['an unknown type', '0e80', { malformed: 'unknownType' }],
-  ['a type that wraps others', '0700', { malformed: 'unknownType' }],
-  ['an array in place of the map', '009107', { malformed: 'notMsgpack' }],
-  ['stricter: a name that is no text', '0081a44e6f6465a2fffe', WRONG],
-  ['stricter: an address of 3 bytes', '0481a441646472a3010203', WRONG],
-  ['stricter: 5 versions', '0481a356736ea50102030405', WRONG],
+  ['decodeGossipMessage uses default values for a ping without fields', '0080', PING],
+  ['decodeGossipMessage uses the default value for a nil field', '0081a55365714e6fc0', PING],
+  ['decodeGossipMessage ignores an unknown field', '0082a161c70300010203a55365714e6f05', { ...PING, sequence: 5 }],
+  ['decodeGossipMessage matches field names case-sensitively', '0081a57365716e6f01', PING],
   [
-    'stricter: push/pull, node count far above the data',
+    'decodeGossipMessage accepts a field name encoded as msgpack str 8',
+    '0081d9055365714e6f05',
+    { ...PING, sequence: 5 },
+  ],
+  [
+    'decodeGossipMessage accepts a 64-bit integer whose value fits the field',
+    '0081a55365714e6fcf0000000000000001',
+    { ...PING, sequence: 1 },
+  ],
+  [
+    'decodeGossipMessage accepts a signed integer whose value fits the field',
+    '0081a55365714e6fd201000000',
+    { ...PING, sequence: 16_777_216 },
+  ],
+  ['decodeGossipMessage accepts msgpack bin in place of raw', '0081a44e6f6465c40161', { ...PING, node: 'a' }],
+  ['decodeGossipMessage ignores trailing bytes', '0081a55365714e6f01ffff', { ...PING, sequence: 1 }],
+  [
+    'decodeGossipMessage uses the last value of a duplicated field',
+    '0082a55365714e6f01a55365714e6f02',
+    { ...PING, sequence: 2 },
+  ],
+  ['decodeGossipMessage rejects a sequence number above 32 bits', '0081a55365714e6fcf0000000100000000', WRONG],
+  ['decodeGossipMessage rejects a sequence number of −1', '0081a55365714e6fff', WRONG],
+  [
+    'decodeGossipMessage rejects a sequence number of −1 encoded in 8 bytes',
+    '0081a55365714e6fd3ffffffffffffffff',
+    WRONG,
+  ],
+  ['decodeGossipMessage rejects a float as sequence number', '0081a55365714e6fcb3ff0000000000000', WRONG],
+  ['decodeGossipMessage rejects a boolean as sequence number', '0081a55365714e6fc3', WRONG],
+  ['decodeGossipMessage rejects an array as sequence number', '0081a55365714e6f90', WRONG],
+  ['decodeGossipMessage rejects a number as node name', '0081a44e6f646505', WRONG],
+  ['decodeGossipMessage rejects port 65,536', '0481a4506f7274ce00010000', WRONG],
+  [
+    'decodeGossipMessage rejects an incarnation number above 32 bits',
+    '0481ab496e6361726e6174696f6ecf0000000100000000',
+    WRONG,
+  ],
+  ['decodeGossipMessage rejects an unknown message type', '0e80', { malformed: 'unknownType' }],
+  ['decodeGossipMessage rejects the compound wrapper type', '0700', { malformed: 'unknownType' }],
+  ['decodeGossipMessage rejects an array in place of the field map', '009107', { malformed: 'notMsgpack' }],
+  [
+    'decodeGossipMessage rejects a node name that is not UTF-8 (stricter than memberlist)',
+    '0081a44e6f6465a2fffe',
+    WRONG,
+  ],
+  ['decodeGossipMessage rejects a 3-byte address (stricter than memberlist)', '0481a441646472a3010203', WRONG],
+  [
+    'decodeGossipMessage rejects a list of 5 version numbers (stricter than memberlist)',
+    '0481a356736ea50102030405',
+    WRONG,
+  ],
+  [
+    'decodeGossipMessage rejects a push/pull node count above the limit (stricter than memberlist)',
     '0682a54e6f646573d16000a44a6f696ec3',
     { malformed: 'tooLarge' },
   ],
-  ['push/pull: a few nodes more than there are', '0681a54e6f64657305', { malformed: 'truncated' }],
-  ['push/pull: −1 nodes', '0681a54e6f646573ff', WRONG],
-  ['push/pull: state size far above the data', '0681ac5573657253746174654c656ed27fffffff', { malformed: 'truncated' }],
-  ['push/pull: state size of −1', '0681ac5573657253746174654c656eff', WRONG],
+  [
+    'decodeGossipMessage rejects a push/pull that declares more nodes than it contains',
+    '0681a54e6f64657305',
+    { malformed: 'truncated' },
+  ],
+  ['decodeGossipMessage rejects a push/pull with a node count of −1', '0681a54e6f646573ff', WRONG],
+  [
+    'decodeGossipMessage rejects a push/pull whose user state length exceeds the data',
+    '0681ac5573657253746174654c656ed27fffffff',
+    { malformed: 'truncated' },
+  ],
+  ['decodeGossipMessage rejects a push/pull with a user state length of −1', '0681ac5573657253746174654c656eff', WRONG],
 ]
 for (const [name, hex, expected] of CASES) {
   test(name, () => assert.deepEqual(decodeMessage(fromHex(hex)), expected))
 }
 
-test('the largest incarnation is one', () => {
+test('decodeGossipMessage accepts the maximum 32-bit incarnation number', () => {
   const message = decodeMessage(fromHex('0481ab496e6361726e6174696f6eceffffffff'))
   assert.equal('incarnation' in message && message.incarnation, 4_294_967_295)
 })
 
-test('more than six versions are six', () => {
+test('decodeGossipMessage truncates the version list to six numbers', () => {
   const message = decodeMessage(fromHex('0481a356736ea801020304050607 08'))
   assert.deepEqual('versions' in message && message.versions, fromHex('010203040506'))
 })
 
 const NODES: readonly (readonly [string, string])[] = [
   ['without a name', '80'],
-  ['whose name is no text', '81a44e616d65a2fffe'],
+  ['whose name is not UTF-8', '81a44e616d65a2fffe'],
   ['with an address of 5 bytes', '82a44e616d65a178a441646472a50102030405'],
   ['in an unknown state', '82a44e616d65a178a5537461746504'],
   ['with 3 versions', '82a44e616d65a178a356736ea3010203'],
   ['with an incarnation of −1', '82a44e616d65a178ab496e6361726e6174696f6eff'],
 ]
 for (const [name, hex] of NODES) {
-  test(`push/pull: a node ${name} is left out, the others are not`, () => {
+  test(`decodeGossipMessage skips a push/pull node ${name} and keeps the other nodes`, () => {
     const message = decodeMessage(fromHex(`0681a54e6f64657302${hex}81a44e616d65a179`))
     assert.deepEqual('nodes' in message && message.nodes.map((node) => node.name), ['y'])
   })
@@ -179,7 +219,7 @@ function read(nodes: readonly RemoteState[]): ReturnType<typeof decodeMessage> {
   return decodeMessage(encodeMessage({ type: 'pushPull', nodes, userState: NONE, join: false }))
 }
 
-test('push/pull: as many nodes as can be held, and one more', () => {
+test('decodeGossipMessage accepts a push/pull with MAX_REMOTE_STATES nodes and rejects one more', () => {
   const node: RemoteState = { ...ALIVE, name: 'x', state: 'alive' }
   const nodes = Array.from({ length: MAX_REMOTE_STATES }, () => node)
   const most = read(nodes)

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Messages of the ring on the wire: a type byte, then the message as a msgpack map whose fields are sorted by name. Two
- * messages differ: an application's message is its bare bytes (in a stream: a map {UserMsgLen}, then the bytes), and a
- * push/pull is
+ * Encodes and decodes memberlist messages: a type byte, followed by a msgpack map whose fields are sorted by name.
+ * There are two exceptions. A user message is its raw bytes (in a stream: a map {UserMsgLen}, then the bytes), and a
+ * push/pull message is
  *
  *   +---+-------------------------------+-----------+-----------+ … +-----------------------+
  *   | 6 | {Join, Nodes, UserStateLen}   | node      | node      |   | UserStateLen bytes    |
  *   +---+-------------------------------+-----------+-----------+ … +-----------------------+
  *
- * As in Go, a field that is missing or nil is empty or 0, and unknown fields are ignored. Stricter than Go: names are
- * UTF-8, addresses have 4 or 16 bytes or are missing, versions are six or missing (fewer crash a member of memberlist
- * 0.5). Decoded messages have copies of the bytes.
+ * As in Go, a missing or nil field decodes as empty or 0, and unknown fields are ignored. The decoder is stricter than
+ * Go's: names must be UTF-8, addresses must have 4 or 16 bytes or be absent, and there must be six version numbers or
+ * none (fewer crash memberlist 0.5). Decoded messages do not share memory with the input.
  */
 import {
   type Alive,
@@ -27,12 +27,17 @@ import {
 } from './messages.ts'
 import { Packer, type Scalar, unpackMap } from './msgpack.ts'
 
-/** The most states in one push/pull: more than any ring has, and few enough to keep in memory. */
+/**
+ * Maximum number of member states in one push/pull message. It exceeds any real cluster size and still fits in memory.
+ */
 export const MAX_REMOTE_STATES = 16_384
 
 const STATES = ['alive', 'suspect', 'dead', 'left'] as const
 
-/** Decodes one message with its type byte, as in a packet, or a push/pull as in a stream. */
+/**
+ * Decodes one memberlist message, starting at its type byte. Accepts the packet form of a message or the stream form of
+ * a push/pull.
+ */
 export function decodeMessage(bytes: Uint8Array): GossipMessage | MalformedGossip {
   const code = bytes[0]
   if (code === undefined) return { malformed: 'truncated' }
@@ -96,10 +101,10 @@ function readMember(fields: MessageFields): Omit<Alive, 'type' | 'node'> {
   }
 }
 
-/** The header of a push/pull. Its numbers are only claims. `end`: where the first node begins. */
+/** Header of a push/pull message. Its counts are untrusted. `end` is the offset of the first node. */
 type PushPullHeader = Readonly<{ nodeCount: number; userStateBytes: number; join: boolean; end: number }>
 
-/** Decodes the header of a push/pull, after its type byte. */
+/** Decodes the header that follows the type byte of a push/pull message. */
 export function decodePushPullHeader(bytes: Uint8Array): PushPullHeader | MalformedGossip {
   const unpacked = unpackMap(bytes, 1)
   if (typeof unpacked === 'string') return { malformed: unpacked }
@@ -112,7 +117,10 @@ export function decodePushPullHeader(bytes: Uint8Array): PushPullHeader | Malfor
   return { nodeCount, userStateBytes, join, end: unpacked.end }
 }
 
-/** The number of bytes in an application's message. They follow the map after the type byte. */
+/**
+ * Decodes the header of a user message in a stream. Returns the payload length in bytes and the offset at which the
+ * payload starts.
+ */
 export function decodeUserHeader(bytes: Uint8Array): { userBytes: number; end: number } | MalformedGossip {
   const unpacked = unpackMap(bytes, 1)
   if (typeof unpacked === 'string') return { malformed: unpacked }
@@ -122,8 +130,8 @@ export function decodeUserHeader(bytes: Uint8Array): { userBytes: number; end: n
 }
 
 /**
- * A node without a name, or with an invalid field, is left out. Members pass on what they were sent, and one invalid
- * node must not keep us from hearing of the others.
+ * Decodes a push/pull message, skipping nodes that have no name or an invalid field. Members relay the states that they
+ * received, so one invalid node must not prevent this member from learning about the others.
  */
 function decodePushPull(bytes: Uint8Array): PushPull | MalformedGossip {
   const header = decodePushPullHeader(bytes)
@@ -148,7 +156,7 @@ function readRemoteState(fields: MessageFields): RemoteState | null {
   return fields.failed || node.name === '' ? null : node
 }
 
-/** Encodes one message with its type byte. Numbers and addresses must fit their fields. */
+/** Encodes one memberlist message with its type byte. Numbers and addresses must fit their fields. */
 export function encodeMessage(message: GossipMessage): Uint8Array {
   const packer = new Packer().byte(MESSAGE_CODES[message.type])
   switch (message.type) {
@@ -175,7 +183,7 @@ export function encodeMessage(message: GossipMessage): Uint8Array {
   }
 }
 
-/** The number of source fields. Empty ones are left out, as by Go's `omitempty`. */
+/** Returns the number of non-empty source fields. Empty fields are omitted, as with Go's `omitempty`. */
 function sourceFields(message: Ping | IndirectPing): number {
   return Number(message.sourceAddress.length > 0) + Number(message.sourceNode !== '') + Number(message.sourcePort > 0)
 }
@@ -232,15 +240,15 @@ function writeError(packer: Packer, message: ErrorAnswer): Packer {
   return packer.map(1).text('Error').text(message.message)
 }
 
-/** The value of a missing field. */
+/** Default value of a missing byte field. */
 const EMPTY = new Uint8Array(0)
-/** Lowest, highest and spoken version, of protocol and delegate. */
+/** Number of version bytes: minimum, maximum and current version, for both the protocol and the delegate. */
 const VERSION_COUNT = 6
 const TEXT = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /**
- * Reads the fields of an unpacked message, by type. A field with an invalid value is read as empty and sets `failed`. A
- * missing or nil field is empty or 0.
+ * Provides typed access to the fields of a decoded msgpack map. A missing or nil field reads as empty or 0. A field
+ * with an invalid value reads as empty and sets `failed`.
  */
 class MessageFields {
   readonly #fields: ReadonlyMap<string, Scalar>
@@ -279,7 +287,7 @@ class MessageFields {
     try {
       if (value instanceof Uint8Array) return value.length === 0 ? '' : TEXT.decode(value)
     } catch {
-      // Not UTF-8.
+      // The bytes are not valid UTF-8.
     }
     this.failed = true
     return ''
@@ -297,7 +305,7 @@ class MessageFields {
     return versions.length > VERSION_COUNT ? versions.slice(0, VERSION_COUNT) : versions
   }
 
-  /** `empty` for a missing or nil field; undefined for a value of a type that no message has. */
+  /** Returns `empty` for a missing or nil field, and undefined for a value of a msgpack type that no message uses. */
   #absent<T>(name: string, empty: T): T | undefined {
     return this.#fields.get(name) === undefined && this.#fields.has(name) ? undefined : empty
   }

@@ -1,39 +1,51 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The settings of the protocol, with names, formulas and presets of hashicorp/memberlist v0.5. Times are in ms. */
+/**
+ * Settings of the gossip protocol. Names, formulas and presets follow hashicorp/memberlist v0.5. Durations are in
+ * milliseconds.
+ */
 
 export type GossipConfig = Readonly<{
-  /** The limit for a TCP connection and all that is sent on it. */
+  /** Timeout for establishing a TCP connection and exchanging its messages. */
   tcpTimeoutMs: number
-  /** How many members are asked to ping another one for us. */
+  /** Number of members asked to send an indirect ping when a direct ping fails. */
   indirectChecks: number
-  /** A message is sent `retransmitMult × ⌈log10(members + 1)⌉` times. */
+  /** Retransmission multiplier. A broadcast is sent `retransmitMult × ⌈log10(members + 1)⌉` times. */
   retransmitMult: number
-  /** A suspect has at least `suspicionMult × max(1, log10(members)) × probeIntervalMs` to refute the suspicion … */
+  /**
+   * Multiplier for the minimum suspicion timeout, which is `suspicionMult × max(1, log10(members)) × probeIntervalMs`.
+   */
   suspicionMult: number
-  /** … and at most this many times that, while no other member suspects it. */
+  /**
+   * Ratio of the maximum to the minimum suspicion timeout. The maximum applies until another member confirms the
+   * suspicion.
+   */
   suspicionMaxTimeoutMult: number
-  /** 0: off. Longer in rings of more than 32. */
+  /**
+   * Interval between full state syncs (push/pull); 0 disables them. It is scaled up in clusters of more than 32
+   * members.
+   */
   pushPullIntervalMs: number
   probeTimeoutMs: number
   probeIntervalMs: number
   disableTcpPings: boolean
-  /** The limit of the health score, with which an unhealthy member suspects others more slowly. */
+  /** Upper bound of the local health multiplier, by which an unhealthy member slows down its probes. */
   awarenessMaxMultiplier: number
-  /** 0: gossip only travels with pings. */
+  /** Number of members that receive each gossip round. With 0, updates are only piggybacked on pings. */
   gossipNodes: number
   gossipIntervalMs: number
-  /** How long dead members still get gossip, so that they can refute their death. */
+  /** How long dead members still receive gossip, so that they can refute the dead message. */
   gossipToTheDeadTimeMs: number
   gossipVerifyIncoming: boolean
   gossipVerifyOutgoing: boolean
   enableCompression: boolean
-  /** How many messages may wait to be handled. Further ones are dropped. */
+  /** Maximum number of received messages waiting to be processed. Further messages are dropped. */
   handoffQueueDepth: number
   udpBufferSize: number
-  /** How often the length of the broadcast queue is measured. It is only a figure. */
+  /** Interval at which the length of the broadcast queue is measured. The measurement is informational only. */
   queueCheckIntervalMs: number
 }>
 
+/** Gossip settings for members on a local network (memberlist's `DefaultLANConfig`). */
 export const LAN: GossipConfig = {
   tcpTimeoutMs: 10_000,
   indirectChecks: 3,
@@ -56,7 +68,7 @@ export const LAN: GossipConfig = {
   queueCheckIntervalMs: 30_000,
 }
 
-/** For members that are far apart. */
+/** Gossip settings for members connected by a high-latency network (memberlist's `DefaultWANConfig`). */
 export const WAN: GossipConfig = {
   ...LAN,
   tcpTimeoutMs: 30_000,

@@ -14,7 +14,7 @@ for (const [name, hex] of LABELLED_PACKETS.filter(([vector]) => vector.startsWit
   const keyBytes = Number(/(\d+) bytes/.exec(name)?.[1])
   const sealing = { key: Buffer.alloc(keyBytes, PACKET_KEY_BYTE), additional: LABEL }
 
-  test(`${name}: decrypts what memberlist encrypted, and encrypts it the same`, () => {
+  test(`gossip encryption decrypts and reproduces memberlist's ciphertext for "${name}"`, () => {
     const plain = decrypt(encrypted, sealing)
     assert(plain)
     assert.equal(toHex(plain), plainHex)
@@ -22,11 +22,12 @@ for (const [name, hex] of LABELLED_PACKETS.filter(([vector]) => vector.startsWit
     assert.deepEqual(encrypt(plain, sealing, { version, nonce: encrypted.slice(1, 13) }), Buffer.from(encrypted))
   })
 
-  test(`${name}: nothing comes out of bytes that were cut, changed, or meant for others`, () => {
+  test(`decrypt rejects truncated or modified input and a wrong key or label for "${name}"`, () => {
     for (let at = 0; at < encrypted.length; at++) {
       assert.equal(decrypt(encrypted.subarray(0, at), sealing), null)
       const changed = Uint8Array.from(encrypted)
-      // Not the lowest bit: the version is not authenticated, and version 1 accepts version 0, with its padding.
+      // Do not flip the lowest bit: the version byte is not authenticated, so a version 0 message would decrypt as
+      // version 1, padding included.
       changed[at] = (changed[at] ?? 0) ^ 0x02
       assert.equal(decrypt(changed, sealing), null)
     }
@@ -38,39 +39,39 @@ for (const [name, hex] of LABELLED_PACKETS.filter(([vector]) => vector.startsWit
 const key = Buffer.alloc(32, 7)
 const sealing = { key, additional: LABEL }
 
-test('nothing can be encrypted, and comes back', () => {
+test('encrypt and decrypt round-trip an empty plaintext', () => {
   const encrypted = encrypt(new Uint8Array(0), sealing)
   assert.equal(encrypted.length, ENCRYPTION_BYTES)
   assert.deepEqual(decrypt(encrypted, sealing), Buffer.alloc(0))
 })
 
-test('no nonce comes twice', () => {
+test('encrypt uses a different nonce for each message', () => {
   const nonces = Array.from({ length: 100 }, () => toHex(encrypt(LABEL, sealing).subarray(1, 13)))
   assert.equal(new Set(nonces).size, 100)
 })
 
-/** Version 0 of a plain text that already has its padding. */
+/** Returns a version 0 message for a plaintext that already includes its padding. */
 function padded(hex: string): Uint8Array {
   const encrypted = encrypt(fromHex(hex), { key, additional: Uint8Array.of() }, { version: 1 })
   encrypted[0] = 0
   return encrypted
 }
 const PADDINGS: readonly (readonly [string, string, string | null])[] = [
-  ['one byte', `${'aa'.repeat(15)}01`, 'aa'.repeat(15)],
-  ['all of it', '10'.repeat(16), ''],
-  ['nothing at all', '', null],
-  ['of 0', 'aa00', null],
-  ['of more than a block', 'aa'.repeat(40), null],
-  ['of more than there is', '05', null],
+  ['strips one byte of PKCS #7 padding', `${'aa'.repeat(15)}01`, 'aa'.repeat(15)],
+  ['strips a full block of PKCS #7 padding', '10'.repeat(16), ''],
+  ['rejects an empty plaintext, which has no padding', '', null],
+  ['rejects a padding length of 0', 'aa00', null],
+  ['rejects padding longer than one block', 'aa'.repeat(40), null],
+  ['rejects padding longer than the plaintext', '05', null],
 ]
 for (const [name, hex, expected] of PADDINGS) {
-  test(`padding: ${name}`, () => {
+  test(`decrypt of encryption version 0 ${name}`, () => {
     const plain = decrypt(padded(hex), { key, additional: Uint8Array.of() })
     assert.equal(plain && toHex(plain), expected)
   })
 }
 
-test('a key of another length is a bug', () => {
+test('encrypt throws an assertion error for a key of invalid length', () => {
   assert.throws(() => encrypt(LABEL, { key: Buffer.alloc(15), additional: LABEL }), assert.AssertionError)
 })
 
@@ -81,7 +82,7 @@ const SECRETS: readonly (readonly [string, string, string])[] = [
   ['of 40 bytes', '02'.repeat(40), '02'.repeat(32)],
 ]
 for (const [name, secret, expected] of SECRETS) {
-  test(`the key of a secret ${name}, as MetalLB derives it`, () => {
+  test(`deriveMemberlistKey derives the same key as MetalLB (secret ${name})`, () => {
     assert.equal(toHex(ringKey(fromHex(secret))), expected)
   })
 }

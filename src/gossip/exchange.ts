@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * TCP connections between members: push/pull, in which two members exchange all that they know, and pings for when UDP
- * does not get through. A connection carries one message each way, within `tcpTimeoutMs`.
+ * TCP streams between members: push/pull, in which two members exchange their full membership state, and fallback pings
+ * for when UDP is blocked. Each connection carries one message in each direction, within `tcpTimeoutMs`.
  */
 import type { Clock, Timer } from '../lib/clock.ts'
 import { Fault } from '../lib/fault.ts'
@@ -13,9 +13,9 @@ import type { Envelope } from './packet.ts'
 import { StreamRoom, type StreamRoomOptions } from './session-room.ts'
 import { StreamReader, sealStream } from './stream.ts'
 
-/** The limit of push/pulls that are answered at the same time, as in memberlist. */
+/** Maximum number of incoming push/pull requests served concurrently, as in memberlist. */
 const MOST_ANSWERS = 128
-/** The time for a new connection to send its first bytes: members send at once. */
+/** Time allowed for a new connection to send its first bytes. Real members send immediately. */
 const SILENT_MS = 3000
 
 export type ExchangeOptions = StreamRoomOptions &
@@ -25,9 +25,9 @@ export type ExchangeOptions = StreamRoomOptions &
     clock: Clock
     envelope: Envelope
     timeoutMs: number
-    /** No ping is answered while this holds. */
+    /** Returns whether this member is in observer mode, in which it does not ack pings. */
     isHidden?: () => boolean
-    /** The states of all members that we know. */
+    /** Returns the states of all known members. */
     states: () => readonly RemoteState[]
     onStates: (states: readonly RemoteState[]) => void
     onDrop: (why: GossipDrop) => void
@@ -35,12 +35,13 @@ export type ExchangeOptions = StreamRoomOptions &
 
 type Bounds = Readonly<{
   timeoutMs: number
-  /** We have opened the connection, and wait for the answer. */
+  /** Whether this member opened the connection and is waiting for the response. */
   isAnswer: boolean
   whenOver: () => void
 }>
 type Take = (message: GossipMessage | null) => void
 
+/** Sends and serves memberlist's TCP messages: push/pull state syncs and fallback pings. */
 export class Exchange {
   readonly #options: ExchangeOptions
   readonly #room: StreamRoom
@@ -52,7 +53,7 @@ export class Exchange {
     this.#room = new StreamRoom(options)
   }
 
-  /** Exchanges all known states with another member. False: it did not answer. */
+  /** Exchanges the full membership state with another member. Resolves to false if that member does not respond. */
   async pushPull(to: SocketAddress, join: boolean): Promise<boolean> {
     const answer = await this.#ask(to, () => this.#state(join), this.#options.timeoutMs)
     if (answer?.type !== 'pushPull') return false
@@ -60,19 +61,19 @@ export class Exchange {
     return true
   }
 
-  /** True: the other member answered in time. */
+  /** Pings a member over TCP. Resolves to whether it acked within `withinMs`. */
   async ping(to: SocketAddress, ping: Ping, withinMs: number): Promise<boolean> {
     const answer = await this.#ask(to, () => ping, withinMs)
     return answer?.type === 'ack' && answer.sequence === ping.sequence
   }
 
-  /** Handles a connection that another side has opened. */
+  /** Handles an incoming TCP connection. */
   serve(stream: ByteStream): void {
     if (this.#isClosed) return stream.destroy()
     let release: (() => void) | undefined
     const bounds = { timeoutMs: this.#options.timeoutMs, isAnswer: false, whenOver: () => release?.() }
     this.#receive(stream, bounds, (message) => {
-      // In a ring with a key only members get an answer: otherwise any sender could make us encrypt.
+      // With encryption enabled, respond only to members. Otherwise any client could make this process encrypt data.
       if (message === null && this.#options.envelope.key) return stream.destroy()
       if (message) release = this.#answer(stream, message)
       else this.#reply(stream, { type: 'error', message: 'malformed' })
@@ -85,7 +86,10 @@ export class Exchange {
     this.#room.close()
   }
 
-  /** Answers a message. Returns what to do when the connection is over. */
+  /**
+   * Responds to a ping or push/pull request. Returns a cleanup function to call when the connection closes, if one is
+   * needed.
+   */
   #answer(stream: ByteStream, message: GossipMessage): (() => void) | undefined {
     if (message.type === 'ping' && this.#isForUs(message) && !this.#options.isHidden?.()) {
       this.#reply(stream, { type: 'ack', sequence: message.sequence, payload: new Uint8Array(0) })
@@ -97,14 +101,20 @@ export class Exchange {
     return () => this.#answers--
   }
 
-  /** Our own ping gets no answer: a sender that returns it to us wants to use our answer as its own. */
+  /**
+   * Returns whether a ping is addressed to this member. A reflected ping is not acked, because the sender could pass
+   * the ack off as its own.
+   */
   #isForUs({ node, sourceNode, sourceAddress }: Ping): boolean {
     const { name, address } = this.#options.self
     const isOurs = sourceNode === name && sameBytes(sourceAddress, address)
     return !isOurs && (node === '' || node === name)
   }
 
-  /** `message` is called when the connection is open: that may take seconds, and an older one would be outdated. */
+  /**
+   * Sends a request over a new connection and resolves to the response, or to null on failure. The message is built
+   * after connecting, which may take seconds, so that it is not stale.
+   */
   async #ask(to: SocketAddress, message: () => GossipMessage, timeoutMs: number): Promise<GossipMessage | null> {
     const startMs = this.#options.clock.monotonicMs()
     const stream = await this.#connect(to, timeoutMs)
@@ -130,7 +140,10 @@ export class Exchange {
     return null
   }
 
-  /** Passes on the one message of a stream, or null if it is malformed. `whenOver` is always called, and last. */
+  /**
+   * Reads the single message of a stream and passes it to `onMessage`, or null if it is malformed. `whenOver` is always
+   * called last.
+   */
   #receive(stream: ByteStream, { timeoutMs, isAnswer, whenOver }: Bounds, onMessage: Take): void {
     const { clock, envelope, longestBytes, onDrop } = this.#options
     const reader = new StreamReader(envelope, { isAnswer, maxBytes: longestBytes() })
@@ -141,7 +154,7 @@ export class Exchange {
     this.#room.admit(stream, isAnswer)
     stream.listen({
       onData: (bytes) => {
-        if (isRead) return stream.destroy() // the one message was already read
+        if (isRead) return stream.destroy() // A stream carries only one message.
         if (heardBytes === 0 && !isAnswer) {
           timer.cancel()
           timer = endAfter(timeoutMs)

@@ -14,7 +14,7 @@ const INPUTS: Readonly<Record<string, Uint8Array>> = {
 }
 
 for (const [name, hex] of LZW) {
-  test(`${name}: as Go compresses it, and back; truncated at every byte`, () => {
+  test(`LZW codec matches Go's output, round-trips and detects truncation for the input "${name}"`, () => {
     const input = INPUTS[name]
     assert(input)
     const compressed = fromHex(hex)
@@ -33,7 +33,7 @@ function plain(compressed: Uint8Array): Uint8Array {
 }
 
 for (const [count, modulus, bytes, digest] of LZW_DIGESTS) {
-  test(`${count} bytes of ${modulus} kinds: as Go compresses them, and back`, () => {
+  test(`LZW codec matches Go's output and round-trips ${count} random bytes with ${modulus} distinct values`, () => {
     const input = lcgBytes(count, modulus)
     const compressed = compress(input)
     assert.equal(compressed.length, bytes)
@@ -42,7 +42,7 @@ for (const [count, modulus, bytes, digest] of LZW_DIGESTS) {
   })
 }
 
-/** Codes of 9 bits, least significant bit first. */
+/** Packs 9-bit codes, least significant bit first. */
 function codes(...list: readonly number[]): Uint8Array {
   const bits = list.flatMap((code) => Array.from({ length: 9 }, (_, bit) => (code >> bit) & 1))
   const bytes = new Uint8Array(Math.ceil(bits.length / 8))
@@ -52,14 +52,18 @@ function codes(...list: readonly number[]): Uint8Array {
 
 const BAD = { malformed: 'badCompression' }
 const CASES: readonly (readonly [string, Uint8Array, string | object])[] = [
-  ['no clear code at the beginning', codes(97, 98, 257), 'ab'],
-  ['bytes behind the end', Buffer.concat([codes(97, 257), Buffer.from('more')]), 'a'],
-  ['an entry that is just being made', codes(256, 97, 258, 257), 'aaa'],
-  ['a table that is forgotten', codes(256, 97, 98, 256, 99, 257), 'abc'],
-  ['an entry before there is one', codes(256, 258, 257), BAD],
-  ['an entry of before the table was forgotten', codes(256, 97, 98, 99, 256, 97, 259, 257), BAD],
-  ['an entry that is not made yet', codes(256, 97, 259, 257), BAD],
-  ['no end', codes(256, 97), BAD],
+  ['decompressLzw accepts input without a leading clear code', codes(97, 98, 257), 'ab'],
+  ['decompressLzw ignores bytes after the end code', Buffer.concat([codes(97, 257), Buffer.from('more')]), 'a'],
+  ['decompressLzw accepts a code that refers to the entry being added', codes(256, 97, 258, 257), 'aaa'],
+  ['decompressLzw resets the table at a clear code', codes(256, 97, 98, 256, 99, 257), 'abc'],
+  ['decompressLzw rejects a table code while the table is empty', codes(256, 258, 257), BAD],
+  [
+    'decompressLzw rejects a code that was defined before the table was cleared',
+    codes(256, 97, 98, 99, 256, 97, 259, 257),
+    BAD,
+  ],
+  ['decompressLzw rejects a code that is not defined yet', codes(256, 97, 259, 257), BAD],
+  ['decompressLzw rejects input without an end code', codes(256, 97), BAD],
 ]
 for (const [name, bytes, expected] of CASES) {
   test(name, () => {
@@ -68,8 +72,8 @@ for (const [name, bytes, expected] of CASES) {
   })
 }
 
-test('a full table is kept until it is told to be forgotten', () => {
-  // 5,000 codes for one byte each, of 9 to 12 bits: Go's writer would clear the table at 4,095.
+test('decompressLzw keeps a full table until it receives a clear code', () => {
+  // The input has 5,000 single-byte codes of 9 to 12 bits. Go's encoder would clear the table at 4,095.
   const bits: number[] = []
   let [width, next] = [9, 257]
   const put = (code: number): void => {
@@ -78,7 +82,7 @@ test('a full table is kept until it is told to be forgotten', () => {
     if (next === 4096) next--
   }
   for (let index = 0; index < 5000; index++) put(97 + (index % 20))
-  // The end code makes no entry.
+  // The end code adds no table entry.
   for (let bit = 0; bit < width; bit++) bits.push((257 >> bit) & 1)
   const bytes = new Uint8Array(Math.ceil(bits.length / 8))
   for (const [at, bit] of bits.entries()) bytes[at >> 3] = (bytes[at >> 3] ?? 0) | (bit << (at & 7))
@@ -88,7 +92,7 @@ test('a full table is kept until it is told to be forgotten', () => {
   )
 })
 
-test('an LZW bomb ends at the limit', () => {
+test('decompressLzw stops a decompression bomb at the size limit', () => {
   const bomb = compress(new Uint8Array(2 ** 23))
   assert(bomb.length < 10_000)
   assert.deepEqual(decompress(bomb, 65_536), { malformed: 'tooLarge' })

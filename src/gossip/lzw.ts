@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * LZW as the members of a ring use it: codes of 9 to 12 bits, least significant bit first, literals of 8 bits. The
- * output equals that of Go's compress/lzw. Codes: 0–255 are literals, 256 clears the table, 257 is the end, and codes
- * from 258 on are entries of the table, one for each code after the first. Codes get one bit wider as soon as the next
- * entry needs it. The writer clears the table before its last entry; a reader with a full table keeps it until a clear
- * code.
+ * LZW compression as used by memberlist: codes of 9 to 12 bits, least significant bit first, and 8-bit literals. The
+ * output is identical to that of Go's compress/lzw. Codes 0–255 are literals, 256 clears the table, 257 marks the end,
+ * and codes from 258 are table entries, one of which is added for each code after the first. Codes grow by one bit as
+ * soon as the next entry needs it. The encoder clears the table before its last entry. A decoder with a full table
+ * keeps it until a clear code arrives.
  */
 import type { MalformedGossip } from './messages.ts'
 
@@ -15,15 +15,15 @@ const MAX_WIDTH = 12
 const TABLE_SIZE = 1 << MAX_WIDTH
 const FIRST_BYTES = 1024
 
-/** The writer's table as a tree: an entry's first extension, its next sibling, and its last byte. */
+/** The encoder's table as a trie: each entry's first child, next sibling, and last byte. */
 const firstLonger = new Uint16Array(TABLE_SIZE)
 const nextSibling = new Uint16Array(TABLE_SIZE)
 const lastByte = new Uint8Array(TABLE_SIZE)
-/** The reader's table: where in the output an entry is, and its length. */
+/** The decoder's table: each entry's offset in the output, and its length. */
 const startOf = new Uint32Array(TABLE_SIZE)
 const lengthOf = new Uint32Array(TABLE_SIZE)
 
-/** Packs codes into bytes. A code takes at most two. */
+/** Packs LZW codes into bytes. A code needs at most two bytes. */
 class CodeWriter {
   readonly #bytes: Uint8Array
   #at = 0
@@ -50,14 +50,14 @@ class CodeWriter {
   }
 }
 
-/** The entry that consists of `code` and then `byte`; 0: there is none. */
+/** Returns the table entry for the string `code` followed by `byte`, or 0 if there is none. */
 function longer(code: number, byte: number): number {
   let entry = firstLonger[code] ?? 0
   while (entry !== 0 && lastByte[entry] !== byte) entry = nextSibling[entry] ?? 0
   return entry
 }
 
-/** Compresses all of `bytes`. The result may be longer. */
+/** Compresses `bytes` with LZW. The result may be longer than the input. */
 export function compress(bytes: Uint8Array): Uint8Array {
   const codes = new CodeWriter(bytes.length + Math.ceil(bytes.length / 1024) + 4)
   let newest = END
@@ -66,7 +66,10 @@ export function compress(bytes: Uint8Array): Uint8Array {
     newest = END
     firstLonger.fill(0)
   }
-  /** Adds an entry, which is then `newest`. False: the table was full, and has been cleared. */
+  /**
+   * Adds a table entry and stores its code in `newest`. Returns false if the table was full and has been cleared
+   * instead.
+   */
   const makeEntry = (): boolean => {
     newest++
     if (newest === 1 << codes.width) codes.width++
@@ -99,7 +102,7 @@ export function compress(bytes: Uint8Array): Uint8Array {
   return codes.finish()
 }
 
-/** A buffer that grows up to a limit. */
+/** An output buffer that grows on demand up to a size limit. */
 class Output {
   readonly #maxBytes: number
   bytes: Uint8Array
@@ -110,7 +113,7 @@ class Output {
     this.bytes = new Uint8Array(Math.min(FIRST_BYTES, maxBytes))
   }
 
-  /** Makes room for `count` more bytes. False: that exceeds the limit. */
+  /** Ensures capacity for `count` more bytes. Returns false if that would exceed the limit. */
   ensure(count: number): boolean {
     const needed = this.length + count
     if (needed > this.#maxBytes) return false
@@ -123,7 +126,10 @@ class Output {
   }
 }
 
-/** Decompresses `bytes`. Malformed: a code is invalid, the end is missing, or the result is longer than `maxBytes`. */
+/**
+ * Decompresses LZW data. Returns a malformed result if a code is invalid, the end code is missing, or the output
+ * exceeds `maxBytes`.
+ */
 export function decompress(bytes: Uint8Array, maxBytes: number): Uint8Array | MalformedGossip {
   const out = new Output(maxBytes)
   let at = 0
@@ -131,7 +137,7 @@ export function decompress(bytes: Uint8Array, maxBytes: number): Uint8Array | Ma
   let bitCount = 0
   let width = MIN_WIDTH
   let next = END
-  /** Where the output of the last code begins; -1: the next code makes no entry. */
+  /** Offset at which the output of the previous code starts, or -1 if the next code adds no entry. */
   let lastStart = -1
   for (;;) {
     for (; bitCount < width; bitCount += 8) {
@@ -149,7 +155,7 @@ export function decompress(bytes: Uint8Array, maxBytes: number): Uint8Array | Ma
       lastStart = -1
       continue
     }
-    // An entry is the previous code and the first byte of this one. In the output they are adjacent.
+    // An entry is the previous code's string plus the first byte of this one. They are adjacent in the output.
     if (lastStart >= 0) {
       startOf[next] = lastStart
       lengthOf[next] = out.length - lastStart + 1
@@ -170,7 +176,7 @@ export function decompress(bytes: Uint8Array, maxBytes: number): Uint8Array | Ma
   }
 }
 
-/** Appends the bytes of a code. Its last byte may be the first one that is appended here. */
+/** Appends the string of a code to the output. The string's last byte may be the first byte appended by this call. */
 function expand(code: number, out: Output): MalformedGossip | null {
   const length = code < CLEAR ? 1 : (lengthOf[code] ?? 0)
   if (!out.ensure(length)) return { malformed: 'tooLarge' }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A member of the ring, and the rules for its fields. */
+/** Defines the record of a memberlist member, with conversions and validation for its fields. */
 import { formatIp, parseIp } from '../lib/ip.ts'
 import { fromIpv6, ipBytes, readIp } from '../lib/ip-bytes.ts'
 import type { SocketAddress } from '../lib/sockets.ts'
@@ -9,45 +9,48 @@ export type MemberState = RemoteState['state']
 
 export type Member = {
   readonly name: string
-  /** 4 or 16 bytes, as the member sent them. */
+  /** IP address in 4 or 16 bytes, as the member sent it. */
   address: Uint8Array
   port: number
   meta: Uint8Array
   versions: Uint8Array
   state: MemberState
   incarnation: number
-  /** The start of this state, in monotonic milliseconds. */
+  /** When the member entered its current state, in monotonic milliseconds. */
   sinceMs: number
-  /** When it last answered a probe, by any way, in monotonic milliseconds. */
+  /** When the member last acked a probe over any path, in monotonic milliseconds. */
   answeredMs?: number | undefined
-  /** Unset while it answers pings by UDP. */
+  /** The fallback path over which the member is reachable. Unset while it acks direct UDP pings. */
   detour?: Detour | undefined
 }
 
 /**
- * How a member is known to live that answers no ping by UDP. `tcp`: it answers by TCP. `relay`: it answers only the pings
- * that another member sends for us. `watch`: it answers only the faster check, so no news passes.
+ * The path over which a member is known to be alive although it does not ack direct UDP pings. `tcp`: it acks TCP
+ * pings. `relay`: it acks only indirect pings sent through the member `by`. `watch`: only its BFD session is up, so no
+ * gossip reaches it.
  */
 export type Detour = Readonly<{ way: 'tcp' | 'watch' }> | Readonly<{ way: 'relay'; by: string }>
 
-/** A member for other parts of the program. */
+/** Read-only snapshot of a memberlist member for other components, with the address as text. */
 export type MemberView = Readonly<Omit<Member, 'address' | 'versions'> & { address: string }>
 
-/** The limit for a DNS name, and so for the name of a Node. */
+/** Maximum length of a member name in bytes. This is the limit for DNS names, and therefore for Node names. */
 export const LONGEST_NAME_BYTES = 253
+/** Maximum size of a member's metadata in bytes, as in memberlist. */
 export const LONGEST_META_BYTES = 512
-/** Incarnations are 32 bits on the wire. */
+/** Highest incarnation number, which is a 32-bit field on the wire. */
 export const LAST_INCARNATION = 0xffff_ffff
 
 /**
- * Protocol: 1 to 5, speaking 2; delegate: 0. These are memberlist's defaults, which MetalLB uses. memberlist accepts no
- * member whose delegate version the others do not support.
+ * The version numbers that this member advertises: protocol 1 to 5 with 2 in use, and delegate version 0. These are
+ * memberlist's defaults, which MetalLB uses. memberlist rejects a member whose delegate version the others do not
+ * support.
  */
 export const MEMBERLIST_VERSIONS = Uint8Array.of(1, 5, 2, 0, 0, 0)
 
 const ANY = /^(?:0\.0\.0\.0|::)$/
 
-/** Texts by bytes, since each change of one member is followed by a look at all of them. */
+/** Caches formatted addresses, because every change to one member causes all members to be listed. */
 const texts = new WeakMap<Uint8Array, string>()
 
 export function viewOf(member: Member): MemberView {
@@ -57,11 +60,12 @@ export function viewOf(member: Member): MemberView {
   return { name, address, port, meta, state, incarnation, sinceMs, answeredMs, detour }
 }
 
-/** The entry of the member in a push/pull. */
+/** Converts a member to its entry in a push/pull message. */
 export function stateOf({ name, address, port, meta, versions, incarnation, state }: Member): RemoteState {
   return { name, address, port, meta, versions, incarnation, state }
 }
 
+/** Builds the `alive` message that describes a member. */
 export function aliveOf({ name, address, port, meta, versions, incarnation }: Member): Alive {
   return { type: 'alive', incarnation, node: name, address, port, meta, versions }
 }
@@ -70,22 +74,28 @@ export function socketOf({ address, port }: Pick<Member, 'address' | 'port'>): S
   return { address: addressText(address), port }
 }
 
-/** The canonical text of 4 or 16 bytes; '' for any other length. */
+/** Formats a 4-byte or 16-byte IP address in canonical form. Returns '' for any other length. */
 export function addressText(bytes: Uint8Array): string {
   if (bytes.length === 4) return bytes.join('.')
   if (bytes.length !== 16) return ''
-  // Go sometimes keeps IPv4 addresses in 16 bytes.
+  // Go sometimes stores IPv4 addresses in 16 bytes.
   return formatIp(fromIpv6(readIp(bytes, 'ipv6')))
 }
 
-/** The 4 or 16 bytes of an address; undefined: invalid, or 0.0.0.0 or ::, which cannot be sent to. */
+/**
+ * Parses an IP address into 4 or 16 bytes. Returns undefined for invalid text, and for 0.0.0.0 and ::, which cannot be
+ * sent to.
+ */
 export function addressBytes(text: string): Uint8Array | undefined {
   const ip = parseIp(text)
   if (!ip || ANY.test(text)) return undefined
   return ipBytes(ip)
 }
 
-/** Whether one host can have the address. To 0.0.0.0, ::, multicast or broadcast we would send many, or ourselves. */
+/**
+ * Returns whether the address can belong to a single host. Packets to 0.0.0.0, ::, multicast or broadcast addresses
+ * would reach many hosts, or this one.
+ */
 export function isUsableAddress(bytes: Uint8Array): boolean {
   const text = addressText(bytes)
   if (text === '' || ANY.test(text)) return false
@@ -97,15 +107,15 @@ export function isDeadOrLeft({ state }: Pick<Member, 'state'>): boolean {
   return state === 'dead' || state === 'left'
 }
 
-/** The highest protocol version that the member supports; 0: unknown. */
+/** Returns the highest memberlist protocol version that a member supports, or 0 if unknown. */
 export function protocolMax({ versions }: Pick<Member, 'versions'>): number {
   return versions[1] ?? 0
 }
 
 /**
- * Whether each side speaks a version that the other supports. Members without versions are old, and accepted.
- * memberlist refuses a whole exchange because of one incompatible member. Here only that member stays out, so that it
- * cannot harm the others.
+ * Returns whether each of two members uses protocol and delegate versions that the other supports. Old members that
+ * send no versions are accepted. memberlist fails a whole push/pull because of one incompatible member. Here only that
+ * member is excluded, so that it cannot affect the others.
  */
 export function canSpeak(theirs: Uint8Array, ours: Uint8Array): boolean {
   if (theirs.length === 0) return true
@@ -127,7 +137,7 @@ export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && a.every((byte, index) => byte === b[index])
 }
 
-/** Checks also the length in UTF-8, which counts on the wire. */
+/** Returns whether a member name is non-empty and at most 253 bytes long in UTF-8, its wire encoding. */
 export function isUsableName(name: string): boolean {
   return name !== '' && name.length <= LONGEST_NAME_BYTES && Buffer.byteLength(name) <= LONGEST_NAME_BYTES
 }

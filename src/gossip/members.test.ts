@@ -16,7 +16,7 @@ function tableOf(...members: readonly Member[]): Members {
   return table
 }
 
-/** A sequence of random numbers that is always the same. */
+/** Returns a deterministic pseudo-random number generator. */
 function chances(seed = 7): () => number {
   let state = seed
   return () => {
@@ -25,7 +25,7 @@ function chances(seed = 7): () => number {
   }
 }
 
-test('a round probes each living one once, not ourselves, not the dead; the next one in another order', () => {
+test('MemberTable probes each live remote member once per round and shuffles the order between rounds', () => {
   const names = Array.from({ length: 20 }, (_, index) => `m${index}`)
   const table = tableOf(...names.map((name) => member(name)), member('dead', 'dead'), member('left', 'left'))
   const random = chances()
@@ -36,12 +36,12 @@ test('a round probes each living one once, not ourselves, not the dead; the next
   assert.notDeepEqual(first, second)
 })
 
-test('with nobody else there is nobody to probe', () => {
+test('MemberTable.nextToProbe returns null if there is no other live member', () => {
   assert.equal(tableOf().nextToProbe(0, chances()), null)
   assert.equal(tableOf(member('dead', 'dead')).nextToProbe(-1, chances()), null)
 })
 
-test('at the end of a round those dead for long are forgotten; then there is room for their name', () => {
+test('MemberTable reaps long-dead members at the end of a probe round and frees their names', () => {
   const table = tableOf(
     member('a'),
     member('dead', 'dead', 100),
@@ -62,7 +62,7 @@ test('at the end of a round those dead for long are forgotten; then there is roo
   assert.ok(table.add(member('dead'), random))
 })
 
-test('of who is forgotten the last incarnation is kept, but for the last of all, above which nobody could come back', () => {
+test('MemberTable records the last incarnation of a reaped member, capped below the maximum so that it can rejoin', () => {
   const gone = { ...member('gone', 'dead'), incarnation: 7 }
   const table = tableOf(gone, { ...member('poisoned', 'left'), incarnation: LAST_INCARNATION }, member('a'))
   assert.equal(table.endOf('gone'), 0)
@@ -74,7 +74,7 @@ test('of who is forgotten the last incarnation is kept, but for the last of all,
   )
 })
 
-test('who joins comes to a random place of the round', () => {
+test('MemberTable inserts a new member at a random position in the probe order', () => {
   const places = new Set<number>()
   const random = chances()
   for (let run = 0; run < 50; run++) {
@@ -85,7 +85,7 @@ test('who joins comes to a random place of the round', () => {
   assert.ok(places.size >= 4)
 })
 
-test('a name is there once, and there is an end of names', () => {
+test('MemberTable rejects duplicate names and members beyond MAX_MEMBERS', () => {
   const table = tableOf(member('a'))
   assert.equal(table.add(member('a'), chances()), false)
   for (let i = table.size; i < MOST_MEMBERS; i++) table.add(member(`n${i}`), chances())
@@ -99,7 +99,7 @@ for (const [size, count] of [
   [40, 3],
   [40, 64],
 ] as const) {
-  test(`of ${size} others up to ${count} are picked, each one at times, none twice`, () => {
+  test(`MemberTable.pickRandom returns up to ${count} distinct members out of ${size} and eventually selects each one`, () => {
     const table = tableOf(...Array.from({ length: size }, (_, index) => member(`m${index}`)), member('dead', 'dead'))
     const random = chances()
     const seen = new Set<string>()
@@ -113,7 +113,7 @@ for (const [size, count] of [
   })
 }
 
-test('larger rings exchange all they know less often', () => {
+test('scalePushPullIntervalMs lengthens the push/pull interval in clusters of more than 32 members', () => {
   const every = [2, 32, 33, 64, 65, 128, 1_000].map((size) => pushPullEveryMs(30_000, size) / 30_000)
   assert.deepEqual(every, [1, 1, 2, 2, 3, 3, 6])
 })

@@ -1,23 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The table of members, in the order in which they are probed. Each member is probed once per round, and the order is
- * shuffled after each round, so that a crash is found after at most two rounds. Dead members stay for a while, so that
- * they are told of their death and can refute it. The end of a later round removes them.
+ * The table of members, kept in probe order. Each member is probed once per round and the order is shuffled after each
+ * round, so a crash is detected within two rounds. Dead members are kept for a while, so that they can receive the dead
+ * message and refute it. They are reaped at the end of a later round.
  */
 import { remember } from '../lib/remember.ts'
 import { isDeadOrLeft, LAST_INCARNATION, type Member } from './member.ts'
 
-/** A number from 0 to below 1. */
+/** Returns a random number in [0, 1). */
 export type Random = () => number
 
-/** A ring has thousands of members at most. Beyond that somebody is inventing them. */
+/**
+ * Maximum size of the member table. Real clusters have at most a few thousand members, so more indicates forged
+ * messages.
+ */
 export const MOST_MEMBERS = 10_000
 
 export class Members {
   readonly self: Member
   readonly #byName = new Map<string, Member>()
   readonly #order: Member[] = []
-  /** The last incarnations of removed members; the latest last. */
+  /** The last incarnation number of each reaped member, with the most recently reaped last. */
   readonly #ended = new Map<string, number>()
   #next = 0
 
@@ -27,7 +30,7 @@ export class Members {
     this.#order.push(self)
   }
 
-  /** The number of known members, dead ones included, as in memberlist's formulas. */
+  /** Returns the number of known members. Dead members are included, as in memberlist's formulas. */
   get size(): number {
     return this.#order.length
   }
@@ -40,12 +43,15 @@ export class Members {
     return this.#order
   }
 
-  /** The last incarnation of a removed member with this name; 0: there was none. */
+  /** Returns the last incarnation number of the reaped member with this name, or 0 if there was none. */
   endOf(name: string): number {
     return this.#ended.get(name) ?? 0
   }
 
-  /** Adds a member at a random place, so that new members are not probed last. False: no room, or the name exists. */
+  /**
+   * Inserts a member at a random position, so that new members are not always probed last. Returns false if the table
+   * is full or the name exists.
+   */
   add(member: Member, random: Random): boolean {
     if (this.#order.length >= MOST_MEMBERS || this.#byName.has(member.name)) return false
     this.#byName.set(member.name, member)
@@ -56,11 +62,11 @@ export class Members {
     return true
   }
 
-  /** Picks up to `count` different members that `wanted` accepts, never ourselves. */
+  /** Returns up to `count` distinct random members that match the filter, excluding the local member. */
   pick(count: number, random: Random, wanted: (member: Member) => boolean): Member[] {
     const picked = new Set<Member>()
     const { length } = this.#order
-    // In a large table a few random draws are enough. In a small one, or if few members qualify, all are checked.
+    // A few random draws suffice in a large table. Fall back to a full scan if the table is small or few members match.
     const draws = length > 4 * count ? 3 * count : 0
     for (let draw = 0; draw < draws && picked.size < count; draw++) {
       const member = this.#order[Math.floor(random() * length)]
@@ -75,7 +81,10 @@ export class Members {
     return [...picked]
   }
 
-  /** The next member to probe; null: none. The end of a round removes members dead since before `forgottenMs`. */
+  /**
+   * Returns the next member to probe, or null if there is none. At the end of a round, reaps the members that died
+   * before `forgottenMs`.
+   */
   nextToProbe(forgottenMs: number, random: Random): Member | null {
     for (let looked = 0; looked <= this.#order.length; looked++) {
       if (this.#next >= this.#order.length) this.#beginRound(forgottenMs, random)
@@ -101,16 +110,19 @@ export class Members {
 
   #forget({ name, incarnation }: Member): void {
     this.#byName.delete(name)
-    // With the last of all incarnations the name could never be used again.
+    // Storing the maximum incarnation number would make the name unusable forever.
     const value = Math.min(incarnation, LAST_INCARNATION - 1)
     remember(this.#ended, { key: name, value, most: MOST_MEMBERS })
   }
 }
 
-/** Larger rings exchange all states less often. */
+/** Cluster size above which the push/pull interval is scaled up. */
 const PUSH_PULL_THRESHOLD = 32
 
-/** The interval of push/pulls: one `intervalMs` more for each doubling above 32 members; 0: there are none. */
+/**
+ * Returns the push/pull interval for a cluster size, adding one `intervalMs` for each doubling above 32 members. An
+ * interval of 0 (disabled) stays 0.
+ */
 export function pushPullEveryMs(intervalMs: number, members: number): number {
   if (members <= PUSH_PULL_THRESHOLD) return intervalMs
   return intervalMs * (Math.ceil(Math.log2(members) - Math.log2(PUSH_PULL_THRESHOLD)) + 1)

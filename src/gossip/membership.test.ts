@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The rules for incarnations as a table: the known state, the news, the new state, and the effects. */
+/**
+ * Table tests of the incarnation rules. Each case lists the known state, the update, the new state, and the effects.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LAN } from './config.ts'
@@ -32,7 +34,10 @@ const dead = (node: string, incarnation: number, from = 'b'): Dead => ({ type: '
 
 const random = (): number => 0.5
 
-/** Ourselves with incarnation 5, `x` as given, and three others, so that confirmations count. */
+/**
+ * Creates a membership with the local member at incarnation 5, the given `x`, and three more members, so that
+ * confirmations take effect.
+ */
 function world(x: Member | null, proven = false, isFresh = false): SwimMembership {
   const members = new Members(member('self', 'alive', 5, Uint8Array.of(10, 0, 0, 200)))
   for (const one of [x, member('b', 'alive', 1), member('c', 'alive', 1), member('d', 'alive', 1)]) {
@@ -41,7 +46,7 @@ function world(x: Member | null, proven = false, isFresh = false): SwimMembershi
   return new SwimMembership(members, { ...LAN, random, hasProofOfLife: () => proven, hasFreshProof: () => isFresh })
 }
 
-/** Effects as text; `!` is urgent. */
+/** Formats effects as text. `!` marks an urgent broadcast. */
 function words(effects: readonly Effect[]): string[] {
   return effects.map((effect) => {
     switch (effect.type) {
@@ -65,117 +70,225 @@ type Before = readonly [MemberState, number] | null
 const META = Buffer.from('new')
 
 const HEARD: readonly (readonly [string, Before, News, Before, readonly string[]])[] = [
-  ['a new one', null, alive('x', 1), ['alive', 1], ['alive x 1', 'report alive']],
-  ['a new one that never was alive', null, alive('x', 0), null, []],
-  ['a higher incarnation', ['alive', 3], alive('x', 4), ['alive', 4], ['alive x 4']],
-  ['new metadata', ['alive', 3], alive('x', 4, { meta: META }), ['alive', 4], ['alive x 4', 'report alive']],
-  ['new metadata without a new incarnation', ['alive', 3], alive('x', 3, { meta: META }), ['alive', 3], []],
-  ['an old incarnation', ['alive', 3], alive('x', 2), ['alive', 3], []],
-  ['a protest of a suspect', ['suspect', 3], alive('x', 4), ['alive', 4], ['alive x 4', 'report alive']],
-  ['of a suspect nothing new', ['suspect', 3], alive('x', 3), ['suspect', 3], []],
-  ['a dead one is back', ['dead', 3], alive('x', 4), ['alive', 4], ['alive x 4', 'report alive']],
-  ['a dead one says what it said before', ['dead', 3], alive('x', 3), ['dead', 3], []],
-  ['one that left is back', ['left', 3], alive('x', 4), ['alive', 4], ['alive x 4', 'report alive']],
+  ['adds an unknown member on an alive message', null, alive('x', 1), ['alive', 1], ['alive x 1', 'report alive']],
+  ['ignores an alive message for an unknown member with incarnation 0', null, alive('x', 0), null, []],
+  ['accepts an alive message with a higher incarnation', ['alive', 3], alive('x', 4), ['alive', 4], ['alive x 4']],
   [
-    'one that left, elsewhere',
+    'reports new metadata that comes with a higher incarnation',
+    ['alive', 3],
+    alive('x', 4, { meta: META }),
+    ['alive', 4],
+    ['alive x 4', 'report alive'],
+  ],
+  ['ignores new metadata without a higher incarnation', ['alive', 3], alive('x', 3, { meta: META }), ['alive', 3], []],
+  ['ignores an alive message with an old incarnation', ['alive', 3], alive('x', 2), ['alive', 3], []],
+  ["accepts a suspect's refutation", ['suspect', 3], alive('x', 4), ['alive', 4], ['alive x 4', 'report alive']],
+  [
+    'keeps a member suspect on an alive message with the same incarnation',
+    ['suspect', 3],
+    alive('x', 3),
+    ['suspect', 3],
+    [],
+  ],
+  [
+    'revives a dead member with a higher incarnation',
+    ['dead', 3],
+    alive('x', 4),
+    ['alive', 4],
+    ['alive x 4', 'report alive'],
+  ],
+  ['keeps a member dead on an alive message with the same incarnation', ['dead', 3], alive('x', 3), ['dead', 3], []],
+  [
+    'revives a member that left with a higher incarnation',
+    ['left', 3],
+    alive('x', 4),
+    ['alive', 4],
+    ['alive x 4', 'report alive'],
+  ],
+  [
+    'lets a new address reuse the name of a member that left',
     ['left', 3],
     alive('x', 1, { address: ELSEWHERE }),
     ['alive', 1],
     ['alive x 1', 'report alive'],
   ],
-  ['a living one, elsewhere', ['alive', 3], alive('x', 4, { address: ELSEWHERE }), ['alive', 3], ['conflict x']],
-  ['a suspect, elsewhere', ['suspect', 3], alive('x', 4, { address: ELSEWHERE }), ['suspect', 3], ['conflict x']],
   [
-    'a dead one that begins anew, elsewhere',
+    'reports a name conflict for a live member at another address',
+    ['alive', 3],
+    alive('x', 4, { address: ELSEWHERE }),
+    ['alive', 3],
+    ['conflict x'],
+  ],
+  [
+    'reports a name conflict for a suspect at another address',
+    ['suspect', 3],
+    alive('x', 4, { address: ELSEWHERE }),
+    ['suspect', 3],
+    ['conflict x'],
+  ],
+  [
+    'lets a dead member rejoin at another address with a higher incarnation',
     ['dead', 3],
     alive('x', 4, { address: ELSEWHERE }),
     ['alive', 4],
     ['alive x 4', 'report alive'],
   ],
   [
-    'an old word of a dead one, elsewhere',
+    'reports a name conflict for a dead member at another address with the same incarnation',
     ['dead', 3],
     alive('x', 3, { address: ELSEWHERE }),
     ['dead', 3],
     ['conflict x'],
   ],
-  ['another port is elsewhere', ['alive', 3], alive('x', 4, { port: 1 }), ['alive', 3], ['conflict x']],
-  ['port 0', null, alive('x', 1, { port: 0 }), null, []],
-  ['no address', null, alive('x', 1, { address: new Uint8Array(0) }), null, []],
-  ['broadcast as address', null, alive('x', 1, { address: Uint8Array.of(255, 255, 255, 255) }), null, []],
   [
-    '512 bytes of metadata',
+    'reports a name conflict for a live member on another port',
+    ['alive', 3],
+    alive('x', 4, { port: 1 }),
+    ['alive', 3],
+    ['conflict x'],
+  ],
+  ['ignores an alive message with port 0', null, alive('x', 1, { port: 0 }), null, []],
+  ['ignores an alive message without an address', null, alive('x', 1, { address: new Uint8Array(0) }), null, []],
+  [
+    'ignores an alive message with a broadcast address',
+    null,
+    alive('x', 1, { address: Uint8Array.of(255, 255, 255, 255) }),
+    null,
+    [],
+  ],
+  [
+    'accepts an alive message with 512 bytes of metadata',
     null,
     alive('x', 1, { meta: new Uint8Array(512) }),
     ['alive', 1],
     ['alive x 1', 'report alive'],
   ],
-  ['513 bytes of metadata', null, alive('x', 1, { meta: new Uint8Array(513) }), null, []],
-  ['no versions', null, alive('x', 1, { versions: new Uint8Array(0) }), ['alive', 1], ['alive x 1', 'report alive']],
-  ['impossible versions', null, alive('x', 1, { versions: Uint8Array.of(0, 5, 2, 0, 0, 0) }), null, []],
+  ['ignores an alive message with 513 bytes of metadata', null, alive('x', 1, { meta: new Uint8Array(513) }), null, []],
   [
-    'the last incarnation',
+    'accepts an alive message without protocol versions',
+    null,
+    alive('x', 1, { versions: new Uint8Array(0) }),
+    ['alive', 1],
+    ['alive x 1', 'report alive'],
+  ],
+  [
+    'ignores an alive message with invalid protocol versions',
+    null,
+    alive('x', 1, { versions: Uint8Array.of(0, 5, 2, 0, 0, 0) }),
+    null,
+    [],
+  ],
+  [
+    'accepts the maximum incarnation number',
     ['alive', 3],
     alive('x', LAST_INCARNATION),
     ['alive', LAST_INCARNATION],
     [`alive x ${LAST_INCARNATION}`],
   ],
-  ['after the last incarnation the first', ['alive', LAST_INCARNATION], alive('x', 1), ['alive', LAST_INCARNATION], []],
+  [
+    'does not let the incarnation number wrap around',
+    ['alive', LAST_INCARNATION],
+    alive('x', 1),
+    ['alive', LAST_INCARNATION],
+    [],
+  ],
 
-  ['suspicion of nobody known', null, suspect('x', 1), null, []],
+  ['ignores a suspect message for an unknown member', null, suspect('x', 1), null, []],
   ['suspicion', ['alive', 3], suspect('x', 3), ['suspect', 3], ['suspect x 3', 'report suspect']],
   [
-    'suspicion of a life we have not heard of',
+    'accepts a suspect message with a higher incarnation',
     ['alive', 3],
     suspect('x', 7),
     ['suspect', 7],
     ['suspect x 7', 'report suspect'],
   ],
-  ['suspicion of an earlier life', ['alive', 3], suspect('x', 2), ['alive', 3], []],
-  ['suspicion of a dead one', ['dead', 3], suspect('x', 3), ['dead', 3], []],
-  ['suspicion of one that left', ['left', 3], suspect('x', 9), ['left', 3], []],
+  ['ignores a suspect message with an old incarnation', ['alive', 3], suspect('x', 2), ['alive', 3], []],
+  ['ignores a suspect message for a dead member', ['dead', 3], suspect('x', 3), ['dead', 3], []],
+  ['ignores a suspect message for a member that left', ['left', 3], suspect('x', 9), ['left', 3], []],
 
-  ['death of nobody known', null, dead('x', 1), null, []],
+  ['ignores a dead message for an unknown member', null, dead('x', 1), null, []],
   ['death', ['alive', 3], dead('x', 3), ['dead', 3], ['dead x 3', 'report dead']],
-  ['death of a suspect', ['suspect', 3], dead('x', 3), ['dead', 3], ['dead x 3', 'report dead']],
-  ['death of an earlier life', ['alive', 3], dead('x', 2), ['alive', 3], []],
-  ['death of a dead one', ['dead', 3], dead('x', 9), ['dead', 3], []],
+  ['marks a suspect dead on a dead message', ['suspect', 3], dead('x', 3), ['dead', 3], ['dead x 3', 'report dead']],
+  ['ignores a dead message with an old incarnation', ['alive', 3], dead('x', 2), ['alive', 3], []],
+  ['ignores a dead message for a dead member', ['dead', 3], dead('x', 9), ['dead', 3], []],
   ['leaving', ['alive', 3], dead('x', 3, 'x'), ['left', 3], ['dead x 3', 'report left']],
-  ['a dead one leaves', ['dead', 3], dead('x', 3, 'x'), ['dead', 3], []],
+  ['ignores a leave message for a dead member', ['dead', 3], dead('x', 3, 'x'), ['dead', 3], []],
 
-  ['suspicion of us', ['alive', 3], suspect('self', 5), ['alive', 3], ['score 1', 'alive! self 6']],
-  ['suspicion of our future', ['alive', 3], suspect('self', 50), ['alive', 3], ['score 1', 'alive! self 51']],
-  ['suspicion of our past', ['alive', 3], suspect('self', 4), ['alive', 3], []],
-  ['our death', ['alive', 3], dead('self', 5), ['alive', 3], ['score 1', 'alive! self 6', 'accused by b']],
-  ['that we left', ['alive', 3], dead('self', 5, 'self'), ['alive', 3], ['score 1', 'alive! self 6']],
   [
-    'suspicion of us at the end of all incarnations',
+    'refutes a suspect message about the local member',
+    ['alive', 3],
+    suspect('self', 5),
+    ['alive', 3],
+    ['score 1', 'alive! self 6'],
+  ],
+  [
+    'refutes a suspect message about the local member with a higher incarnation',
+    ['alive', 3],
+    suspect('self', 50),
+    ['alive', 3],
+    ['score 1', 'alive! self 51'],
+  ],
+  [
+    'ignores a suspect message about the local member with an old incarnation',
+    ['alive', 3],
+    suspect('self', 4),
+    ['alive', 3],
+    [],
+  ],
+  [
+    'refutes and reports a dead message about the local member',
+    ['alive', 3],
+    dead('self', 5),
+    ['alive', 3],
+    ['score 1', 'alive! self 6', 'accused by b'],
+  ],
+  [
+    'refutes a leave message about the local member',
+    ['alive', 3],
+    dead('self', 5, 'self'),
+    ['alive', 3],
+    ['score 1', 'alive! self 6'],
+  ],
+  [
+    'refutes a suspect message at the maximum incarnation without wrapping around',
     null,
     suspect('self', LAST_INCARNATION),
     null,
     ['score 1', `alive! self ${LAST_INCARNATION}`],
   ],
-  ['an echo of us', ['alive', 3], alive('self', 5, { address: Uint8Array.of(10, 0, 0, 200) }), ['alive', 3], []],
   [
-    'us of an earlier life',
+    "ignores an echo of the local member's alive message",
+    ['alive', 3],
+    alive('self', 5, { address: Uint8Array.of(10, 0, 0, 200) }),
+    ['alive', 3],
+    [],
+  ],
+  [
+    'refutes an alive message from a previous process of the local member',
     null,
     alive('self', 5, { address: Uint8Array.of(10, 0, 0, 200), meta: META }),
     null,
     ['score 1', 'alive! self 6'],
   ],
   [
-    'us with a higher incarnation',
+    'refutes an alive message about the local member with a higher incarnation',
     null,
     alive('self', 9, { address: Uint8Array.of(10, 0, 0, 200) }),
     null,
     ['score 1', 'alive! self 10'],
   ],
-  ['another one with our name', null, alive('self', 9), null, ['conflict self']],
-  ['another one with our name, which began earlier', null, alive('self', 1), null, ['conflict self']],
+  ['reports a conflict when another node uses the local name', null, alive('self', 9), null, ['conflict self']],
+  [
+    'reports a conflict when another node uses the local name with a lower incarnation',
+    null,
+    alive('self', 1),
+    null,
+    ['conflict self'],
+  ],
 ]
 
 for (const [name, before, news, after, expected] of HEARD) {
-  test(`heard: ${name}`, () => {
+  test(`SwimMembership.applyUpdate: ${name}`, () => {
     const membership = world(before && member('x', ...before))
     const effects = membership.hear(news, NOW)
     const x = membership.members.get('x')
@@ -186,14 +299,26 @@ for (const [name, before, news, after, expected] of HEARD) {
 }
 
 const PROVEN: readonly (readonly [string, Before, News, Before, readonly string[]])[] = [
-  ['a rumour of death', ['alive', 3], dead('x', 3), ['suspect', 3], ['report suspect', 'dead x 3']],
-  ['a rumour of a suspect’s death', ['suspect', 3], dead('x', 3), ['suspect', 3], ['dead x 3']],
+  [
+    'treats a dead message as a suspicion and forwards it',
+    ['alive', 3],
+    dead('x', 3),
+    ['suspect', 3],
+    ['report suspect', 'dead x 3'],
+  ],
+  [
+    'keeps a suspect in that state on a dead message and forwards it',
+    ['suspect', 3],
+    dead('x', 3),
+    ['suspect', 3],
+    ['dead x 3'],
+  ],
   ['leaving', ['alive', 3], dead('x', 3, 'x'), ['left', 3], ['dead x 3', 'report left']],
   ['suspicion', ['alive', 3], suspect('x', 3), ['suspect', 3], ['suspect x 3', 'report suspect']],
 ]
 
 for (const [name, before, news, after, expected] of PROVEN) {
-  test(`with proof of life: ${name}`, () => {
+  test(`SwimMembership, while BFD considers the member alive: ${name}`, () => {
     const membership = world(before && member('x', ...before), true)
     const effects = membership.hear(news, NOW)
     const x = membership.members.get('x')
@@ -201,7 +326,7 @@ for (const [name, before, news, after, expected] of PROVEN) {
   })
 }
 
-test('with proof of life a rumour of death is passed on once for each incarnation', () => {
+test('SwimMembership forwards a dead message once per incarnation while BFD considers the member alive', () => {
   const membership = world(member('x', 'alive', 3), true)
   const spread = [3, 3, 4, 4, 3].map((incarnation) =>
     words(membership.hear(dead('x', incarnation), NOW)).some((word) => word.startsWith('dead')),
@@ -209,7 +334,7 @@ test('with proof of life a rumour of death is passed on once for each incarnatio
   assert.deepEqual(spread, [true, false, true, false, false])
 })
 
-test('with proof of life a suspect whose time is over has 3 s more, and is told so again; then it is dead', () => {
+test('SwimMembership extends an expired suspicion once by 3 s if BFD considers the member alive, then declares it dead', () => {
   const membership = world(member('x', 'alive', 3), true)
   membership.hear(suspect('x', 3), NOW)
   const overMs = membership.nextDeadlineMs() ?? 0
@@ -218,7 +343,7 @@ test('with proof of life a suspect whose time is over has 3 s more, and is told 
   assert.deepEqual(words(membership.expire(overMs + 3_000)), ['dead! x 3', 'report dead'])
 })
 
-test('with fresh proofs a suspect stays one, is told so every 3 s, and takes no probes from other members', () => {
+test('SwimMembership re-suspects a member every 3 s while BFD packets keep arriving, without prioritizing its probes', () => {
   const membership = world(member('x', 'alive', 3), true, true)
   membership.hear(suspect('x', 3), NOW)
   const overMs = membership.nextDeadlineMs() ?? 0
@@ -227,7 +352,7 @@ test('with fresh proofs a suspect stays one, is told so every 3 s, and takes no 
   assert.equal(membership.mostEndangered(), undefined)
 })
 
-test('with proof of life a rumour of death is true after 3 s without a protest, however often it is heard', () => {
+test('SwimMembership accepts a repeated dead message after 3 s without a refutation, even if BFD considers the member alive', () => {
   const membership = world(member('x', 'alive', 3), true)
   for (let atMs = NOW; atMs < NOW + 3_000; atMs += 100) {
     assert.ok(!words(membership.hear(dead('x', 3), atMs)).includes('report dead'))
@@ -236,7 +361,7 @@ test('with proof of life a rumour of death is true after 3 s without a protest, 
   assert.deepEqual(words(membership.expire(NOW + 3_000)), ['dead! x 3', 'report dead'])
 })
 
-test('who protests against a rumour of death has its 3 s again at the next one', () => {
+test('SwimMembership grants a new 3 s grace period to a member that refuted the previous dead message', () => {
   const membership = world(member('x', 'alive', 3), true)
   membership.hear(dead('x', 3), NOW)
   membership.hear(alive('x', 4), NOW + 2_000)
@@ -244,7 +369,7 @@ test('who protests against a rumour of death has its 3 s again at the next one',
   assert.equal(membership.nextDeadlineMs(), NOW + 5_500)
 })
 
-test('each confirmation by another one is passed on while it counts', () => {
+test('SwimMembership rebroadcasts each independent confirmation that shortens the suspicion timeout', () => {
   const membership = world(member('x', 'alive', 3))
   const deadlines = ['b', 'b', 'c', 'd', 'self'].map((from) => {
     const effects = words(membership.hear(suspect('x', 3, from), NOW))
@@ -259,7 +384,7 @@ test('each confirmation by another one is passed on while it counts', () => {
   ])
 })
 
-test('a suspect whose time is over is dead, by our word, told at once', () => {
+test('SwimMembership declares a suspect dead at its deadline and broadcasts that immediately', () => {
   const membership = world(member('x', 'alive', 3))
   membership.accuse('x', 3, NOW)
   assert.deepEqual(words(membership.expire(NOW + 23_999)), [])
@@ -267,7 +392,7 @@ test('a suspect whose time is over is dead, by our word, told at once', () => {
   assert.equal(membership.nextDeadlineMs(), undefined)
 })
 
-test('a suspect that answered a probe gets the shortest time again; one that does not answer then is dead', () => {
+test('SwimMembership restarts a suspicion with the minimum timeout after an ack, and declares the member dead without another ack', () => {
   const membership = world(member('x', 'alive', 3))
   membership.accuse('x', 3, NOW)
   assert.equal(membership.mostEndangered(), 'x')
@@ -278,7 +403,7 @@ test('a suspect that answered a probe gets the shortest time again; one that doe
   assert.deepEqual(words(membership.expire(NOW + 28_000)), ['dead! x 3', 'report dead'])
 })
 
-test('after a pause suspects have the time again that was missed', () => {
+test('SwimMembership extends suspicion deadlines by the length of a process pause', () => {
   const membership = world(member('x', 'alive', 3))
   membership.accuse('x', 3, NOW)
   membership.shift(60_000)
@@ -286,7 +411,7 @@ test('after a pause suspects have the time again that was missed', () => {
   assert.deepEqual(words(membership.expire(NOW + 84_000)), ['dead! x 3', 'report dead'])
 })
 
-test('who protests or dies is no suspect any more', () => {
+test('SwimMembership cancels the suspicion timer when the member refutes or dies', () => {
   for (const news of [alive('x', 4), dead('x', 3)]) {
     const membership = world(member('x', 'alive', 3))
     membership.accuse('x', 3, NOW)
@@ -303,24 +428,24 @@ const DECLARED: readonly (readonly [MemberState, readonly string[]])[] = [
 ]
 
 for (const [state, expected] of DECLARED) {
-  test(`declared dead while ${state}, whatever proof of life there was`, () => {
+  test(`SwimMembership.declareDead overrides proof of life and acts only on alive or suspect members (state ${state})`, () => {
     assert.deepEqual(words(world(member('x', state, 3), true).declareDead('x', NOW)), expected)
   })
 }
 
-test('nobody declares dead whom nobody knows, or us', () => {
+test('SwimMembership.declareDead ignores unknown members and the local member', () => {
   const membership = world(null)
   assert.deepEqual([membership.declareDead('x', NOW), membership.declareDead('self', NOW)], [[], []])
 })
 
-test('new metadata are a new incarnation, told at once', () => {
+test('SwimMembership.setMeta increments the incarnation and broadcasts immediately', () => {
   const membership = world(null)
   assert.deepEqual(words(membership.setMeta(META)), ['alive! self 6'])
   membership.members.self.incarnation = LAST_INCARNATION
   assert.deepEqual(words(membership.setMeta(META)), [`alive! self ${LAST_INCARNATION}`])
 })
 
-test('who leaves says so itself, once, and refutes nothing any more', () => {
+test('SwimMembership.leave broadcasts the leave message once and stops refuting', () => {
   const membership = world(null)
   assert.deepEqual(words(membership.leave(NOW)), ['dead! self 5'])
   assert.equal(membership.members.self.state, 'left')
@@ -340,7 +465,7 @@ const MERGED: readonly (readonly [RemoteState['state'], Before, Before])[] = [
 ]
 
 for (const [state, before, after] of MERGED) {
-  test(`another one knows it as ${state}, we as ${before?.[0] ?? 'nobody'}`, () => {
+  test(`SwimMembership.merge combines the remote state ${state} with the local state ${before?.[0] ?? 'nobody'}`, () => {
     const membership = world(before && member('x', ...before))
     membership.merge([member('x', state, 3)], NOW)
     const x = membership.members.get('x')
@@ -354,12 +479,12 @@ for (const [state, expected] of [
   ['dead', []],
   ['left', []],
 ] as const) {
-  test(`another one knows our name elsewhere, as ${state}`, () => {
+  test(`SwimMembership.merge reports a conflict for the local name at another address only if it is alive or suspect (state ${state})`, () => {
     assert.deepEqual(words(world(null).merge([member('self', state, 3, ELSEWHERE)], NOW)), expected)
   })
 }
 
-test('one that is taken for us is said to have left, and we are said to be here, after it', () => {
+test('SwimMembership.reclaimName broadcasts a leave for the conflicting node, then an alive message with a higher incarnation', () => {
   for (const [incarnation, ours] of [
     [3, 6],
     [9, 10],
@@ -371,14 +496,14 @@ test('one that is taken for us is said to have left, and we are said to be here,
   }
 })
 
-test('somebody who invents members finds an end of them', () => {
+test('SwimMembership stops adding members at MAX_MEMBERS and still updates known ones', () => {
   const membership = world(null)
   for (let i = 0; i < MOST_MEMBERS + 100; i++) membership.hear(alive(`n${i}`, 1), NOW)
   assert.equal(membership.members.size, MOST_MEMBERS)
   assert.equal(membership.hear(alive('b', 2), NOW).length, 1)
 })
 
-test('who was dead and forgotten is asked to protest when it is said to live as before, once; with news of its own it lives', () => {
+test('SwimMembership challenges a replayed alive message of a reaped member once, and revives it on a higher incarnation', () => {
   const membership = world(member('x', 'dead', 5))
   for (let i = 0; i < 4; i++) membership.members.nextToProbe(NOW + 1, random)
   assert.equal(membership.members.get('x'), undefined)

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Applies news about members, by SWIM's rules for incarnations as memberlist has them. Only a member itself raises its
- * incarnation. With equal incarnations the worse news wins: alive < suspect < dead. A member refutes bad news about
- * itself with a higher incarnation than the accuser's. The consequences are returned as effects; there is no I/O here.
+ * The SWIM membership state machine, with memberlist's rules for incarnation numbers. Only a member itself increments
+ * its incarnation. At equal incarnations the more severe state wins: alive < suspect < dead. A member refutes a suspect
+ * or dead message about itself with a higher incarnation. This module performs no I/O and returns its results as
+ * effects.
  */
 import {
   aliveOf,
@@ -25,15 +26,15 @@ export type News = Alive | Suspect | Dead
 type Spread = Readonly<{ type: 'spread'; about: string; news: News; urgent: boolean }>
 
 export type Effect =
-  /** `urgent`: also sent straight to all members, because it is our own news. */
+  /** Broadcasts an update. An `urgent` update originates from this member and is also sent directly to all members. */
   | Spread
   | Readonly<{ type: 'report'; member: Member }>
-  /** The `detour` of the member has changed. */
+  /** The fallback path over which the member is reachable has changed. */
   | Readonly<{ type: 'detour'; member: Member }>
   | Readonly<{ type: 'score'; delta: number }>
-  /** We were reported dead, and have refuted it. */
+  /** This member was declared dead and has refuted it. */
   | Readonly<{ type: 'accused'; from: string }>
-  /** Another member uses the name of a known member, or ours. */
+  /** Another node uses the name of a known member or of this member. */
   | Readonly<{ type: 'conflict'; member: Member; alive: Alive }>
 
 type Rules = Readonly<{
@@ -41,17 +42,24 @@ type Rules = Readonly<{
   suspicionMaxTimeoutMult: number
   probeIntervalMs: number
   random: Random
-  /** Whether a faster check (BFD) sees that the member lives. It then has 3 s to refute before it counts as dead. */
+  /**
+   * Returns whether a faster failure detector (BFD) considers the member alive. If so, the member gets 3 s to refute
+   * before it is declared dead.
+   */
   hasProofOfLife: (name: string) => boolean
-  /** Whether the member has answered that check lately. It then stays a suspect for 3 s more, again and again. */
+  /**
+   * Returns whether BFD has recently received a packet from the member. As long as it has, the suspicion is extended by
+   * 3 s at a time.
+   */
   hasFreshProof: (member: Member) => boolean
 }>
 
+/** Applies alive, suspect and dead messages to the member table and manages the suspicion timers. */
 export class SwimMembership {
   readonly members: Members
   readonly #rules: Rules
   readonly #suspicions = new Map<string, Suspicion>()
-  /** The incarnation up to which a member's death was passed on although there is proof of its life. */
+  /** For members that BFD considers alive, the highest incarnation for which a dead message has been forwarded. */
   readonly #doubted = new Map<string, number>()
   #leaving = false
 
@@ -60,7 +68,7 @@ export class SwimMembership {
     this.#rules = rules
   }
 
-  /** Whether this is a copy of news about another member that was applied before. Most news is. */
+  /** Returns whether an update about another member duplicates one that was already applied, as most updates do. */
   isKnown(news: News): boolean {
     const known = this.members.get(news.node)
     if (!known || known === this.members.self || news.incarnation > known.incarnation) return false
@@ -78,11 +86,15 @@ export class SwimMembership {
     }
   }
 
-  /** Applies all states from another member. A member that is dead there is a suspect here, so that it can refute. */
+  /**
+   * Merges the states received in a push/pull. A member that the sender considers dead only becomes suspect here, so
+   * that it can refute.
+   */
   merge(states: readonly RemoteState[], nowMs: number): Effect[] {
     return states.flatMap((state) => {
       const { name: node, incarnation, address, port, meta, versions } = state
-      // A suspicion of a namesake is not one of us: treated as `alive`, it is a conflict.
+      // A suspicion of another node with this member's name is not about this member. Treating it as `alive` reports
+      // the name conflict.
       const isNamesake = node === this.members.self.name && !hasAddressOf(this.members.self, state)
       if (state.state === 'alive' || (isNamesake && state.state === 'suspect')) {
         return this.#alive({ type: 'alive', incarnation, node, address, port, meta, versions }, nowMs)
@@ -92,12 +104,12 @@ export class SwimMembership {
     })
   }
 
-  /** Suspects a member that did not answer a probe. */
+  /** Marks a member as suspect after it failed a probe. */
   accuse(name: string, incarnation: number, nowMs: number): Effect[] {
     return this.#suspect({ type: 'suspect', incarnation, node: name, from: this.members.self.name }, nowMs)
   }
 
-  /** A faster check than ours has found the member dead. */
+  /** Declares a member dead immediately, because a faster failure detector (BFD) has lost it. */
   declareDead(name: string, nowMs: number): Effect[] {
     const member = this.members.get(name)
     if (!member || member === this.members.self || isDeadOrLeft(member)) return []
@@ -122,8 +134,9 @@ export class SwimMembership {
   }
 
   /**
-   * Some members take a dead namesake for us: an earlier process of ours at another address, or a member that has gone.
-   * They are told that it has left, and where we are.
+   * Reclaims this member's name from a dead node that some members still associate with it: a previous process at
+   * another address, or a departed member. Broadcasts a leave for that node, followed by an alive message with the
+   * local address.
    */
   replace(incarnation: number): Effect[] {
     const { name } = this.members.self
@@ -138,7 +151,7 @@ export class SwimMembership {
     return this.#die(this.members.self, this.#deathOf(this.members.self), nowMs)
   }
 
-  /** The next deadline of a suspect; undefined: there are no suspects. */
+  /** Returns the earliest suspicion deadline in monotonic milliseconds, or undefined if there are no suspects. */
   nextDeadlineMs(): number | undefined {
     let next: number | undefined
     for (const { deadlineMs } of this.#suspicions.values())
@@ -146,7 +159,10 @@ export class SwimMembership {
     return next
   }
 
-  /** Suspects die at their deadline. Those that have given a sign of life are told again that they are suspects. */
+  /**
+   * Declares suspects dead whose deadline has passed. A suspect that has shown a sign of life gets another suspect
+   * message and more time instead.
+   */
   expire(nowMs: number): Effect[] {
     const effects: Effect[] = []
     const due = [...this.#suspicions].filter(([, { deadlineMs }]) => deadlineMs <= nowMs)
@@ -163,20 +179,26 @@ export class SwimMembership {
     return effects
   }
 
-  /** The member has answered a probe. Only its own message makes it alive, but we do not declare it dead. */
+  /**
+   * Records that a suspect acked a probe. Only its own alive message clears the suspicion, but the ack keeps this
+   * member from declaring it dead.
+   */
   answered(name: string): void {
     const suspicion = this.#suspicions.get(name)
     if (suspicion) suspicion.hasAnswered = true
   }
 
-  /** Notes the way by which the member has answered; undefined: the direct one. */
+  /** Records the path over which a member acked. Undefined means the direct UDP path. */
   reachedBy(member: Member, detour: Detour | undefined): Effect[] {
     if (member.detour?.way === detour?.way) return []
     member.detour = detour
     return [{ type: 'detour', member }]
   }
 
-  /** The suspect with the least time left that has not answered us since, by any way; undefined: there is none. */
+  /**
+   * Returns the suspect with the earliest deadline that has not responded over any path since it was suspected, or
+   * undefined if there is none.
+   */
   mostEndangered(): string | undefined {
     let next: readonly [string, number] | undefined
     for (const [name, { deadlineMs, hasAnswered }] of this.#suspicions) {
@@ -186,7 +208,7 @@ export class SwimMembership {
     return next?.[0]
   }
 
-  /** This process was stopped for so long, and may have missed refutations. */
+  /** Extends all suspicion deadlines by the time for which this process was paused and may have missed refutations. */
   shift(byMs: number): void {
     for (const suspicion of this.#suspicions.values()) suspicion.shift(byMs)
   }
@@ -218,7 +240,10 @@ export class SwimMembership {
     return usable && canSpeak(versions, this.members.self.versions)
   }
 
-  /** News about us. An older incarnation is an echo; so is an equal one, except with metadata of an earlier process. */
+  /**
+   * Handles an alive message about the local member. An older incarnation is an echo. So is an equal one, unless it
+   * carries the metadata of a previous process.
+   */
   #ours(alive: Alive): Effect[] {
     const { self } = this.members
     if (this.#leaving) return []
@@ -245,7 +270,7 @@ export class SwimMembership {
     if (!member || dead.incarnation < member.incarnation || isDeadOrLeft(member)) return []
     if (member === this.members.self) {
       const refuted = this.#refute(dead.incarnation)
-      const isEcho = refuted.length === 0 || dead.from === dead.node // of the leave of an earlier process
+      const isEcho = refuted.length === 0 || dead.from === dead.node // The latter is a previous process's leave.
       return isEcho ? refuted : [...refuted, { type: 'accused', from: dead.from }]
     }
     const isLeave = dead.from === dead.node
@@ -254,7 +279,10 @@ export class SwimMembership {
       : this.#die(member, dead, nowMs)
   }
 
-  /** Passes the death on once, so that the member hears of it and can refute. */
+  /**
+   * Treats a dead message as a suspicion, because BFD considers the member alive. Forwards the message once, so that
+   * the member receives it and can refute.
+   */
   #doubt(member: Member, dead: Dead, nowMs: number): Effect[] {
     const { incarnation, from } = dead
     const suspected = this.#suspect({ type: 'suspect', incarnation, node: member.name, from }, nowMs)
@@ -273,26 +301,32 @@ export class SwimMembership {
     return member === this.members.self ? [news] : [news, { type: 'report', member }]
   }
 
-  /** §4.2 of SWIM: refutes with a higher incarnation than the accuser's. */
+  /** Refutes a suspect or dead message about this member with a higher incarnation number (SWIM §4.2). */
   #refute(accused: number): Effect[] {
     return this.#leaving ? [] : [{ type: 'score', delta: 1 }, this.#outdo(accused)]
   }
 
-  /** Tells all that we live, with a higher incarnation than this one and ours. The last one stays: a wrap would be older. */
+  /**
+   * Broadcasts an alive message with an incarnation above both the given and the current one. The number saturates at
+   * its maximum, because a wrapped value would appear older.
+   */
   #outdo(incarnation: number): Spread {
     const { self } = this.members
     self.incarnation = Math.min(Math.max(self.incarnation, incarnation) + 1, LAST_INCARNATION)
     return { ...spread(aliveOf(self)), urgent: true }
   }
 
-  /** With the shortest timeout, because the member has already had a long one. */
+  /** Restarts a suspicion with the minimum timeout, because the member has already had a long one. */
   #suspectAgain(member: Member, nowMs: number): Effect {
     const times = { ...suspicionTimes(this.#rules, this.members.size), wanted: 0 }
     this.#suspicions.set(member.name, new Suspicion(this.members.self.name, times, nowMs))
     return this.#tellSuspect(member)
   }
 
-  /** The member was dead and forgotten, and this may be a replay. A live member refutes the suspicion. */
+  /**
+   * Sends a suspect message for a reaped member whose alive message may be a replay. If the member is alive, it refutes
+   * the message.
+   */
   #question(member: Member): Effect {
     return { ...this.#tellSuspect(member), urgent: true }
   }
@@ -325,7 +359,7 @@ function spread(news: News): Spread {
   return { type: 'spread', about: news.node, news, urgent: false }
 }
 
-/** The new member is dead until the news about it is applied. */
+/** Creates a member record from an alive message. Its state is `dead` until the message is applied. */
 function newMember({ node, address, port, meta, versions }: Alive, incarnation: number, sinceMs: number): Member {
   return { name: node, address, port, meta, versions, state: 'dead', incarnation, sinceMs }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The messages between members: those of hashicorp/memberlist, protocol versions 1 to 5, as values. */
+/** Types for the messages of hashicorp/memberlist, protocol versions 1 to 5. */
 
-/** The type byte of each message. */
+/** The type byte of each memberlist message. */
 export const MESSAGE_CODES = {
   ping: 0,
   indirectPing: 1,
@@ -20,7 +20,10 @@ export const MESSAGE_CODES = {
   label: 244,
 } as const
 
-/** IP addresses are 4 or 16 bytes, as on the wire. Older members send no source: then it is empty, 0 and ''. */
+/**
+ * Sender of a ping. The IP address has 4 or 16 bytes, as on the wire. Older members send no source, in which case the
+ * fields are empty, 0 and ''.
+ */
 type Source = Readonly<{ sourceAddress: Uint8Array; sourcePort: number; sourceNode: string }>
 
 export type Ping = Source & Readonly<{ type: 'ping'; sequence: number; node: string }>
@@ -36,13 +39,16 @@ export type Alive = Readonly<{
   address: Uint8Array
   port: number
   meta: Uint8Array
-  /** Lowest, highest and spoken version, of protocol and delegate: six numbers, or none from an old member. */
+  /**
+   * Minimum, maximum and current version of the protocol and of the delegate: six numbers, or none from an old member.
+   */
   versions: Uint8Array
 }>
-/** `from` equals `node` if the member leaves on purpose. */
+/** Declares a member dead. `from` equals `node` if the member leaves gracefully. */
 export type Dead = Readonly<{ type: 'dead'; incarnation: number; node: string; from: string }>
-/** An application's message. Neither MetalLB nor we send any. */
+/** An application-defined memberlist message. Neither MetalLB nor this project sends any. */
 type User = Readonly<{ type: 'user'; bytes: Uint8Array }>
+/** The state of one member in a push/pull message. */
 export type RemoteState = Readonly<{
   name: string
   address: Uint8Array
@@ -52,19 +58,19 @@ export type RemoteState = Readonly<{
   state: 'alive' | 'suspect' | 'dead' | 'left'
   versions: Uint8Array
 }>
-/** Sent by TCP, in both directions. */
+/** Full membership state, sent over TCP in both directions. */
 export type PushPull = Readonly<{
   type: 'pushPull'
   nodes: readonly RemoteState[]
   userState: Uint8Array
   join: boolean
 }>
-/** Sent by TCP, instead of an answer. */
+/** An error sent over TCP in place of a response. */
 export type ErrorAnswer = Readonly<{ type: 'error'; message: string }>
 
 export type GossipMessage = Ping | IndirectPing | Ack | Nack | Suspect | Alive | Dead | User | PushPull | ErrorAnswer
 
-/** Why bytes are malformed. Drops are counted under these names. */
+/** Reasons for dropping a malformed gossip packet or stream. The drop counters use these names. */
 export const GOSSIP_DROPS = [
   'truncated',
   'unknownType',

@@ -1,28 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * msgpack as the members of a ring write it: by the old rules, in which text and bytes are both *raw*, without str 8
- * and bin. The reader accepts the new tags, too. Raw values stay bytes, because addresses are raw. Messages are maps of
- * scalars. Other values are skipped without recursion and without trusting their counts, so that no nesting is too
- * deep.
+ * The subset of msgpack that memberlist uses. The writer follows the old specification, in which both text and bytes
+ * are *raw* and there is no str 8 or bin. The reader also accepts the new tags. Raw values stay bytes, because
+ * addresses are raw. Messages are maps of scalars. Other values are skipped without recursion and without trusting
+ * their counts, so deep nesting cannot overflow the stack.
  *
  *   00–7f   number          c2, c3        false, true            d0–d3  signed, 1 2 4 8 bytes
  *   80–8f   map of 0–15     c4–c6  bin    d9–db  text            d4–d8  extension of 1 2 4 8 16
- *   90–9f   array of 0–15   c7–c9  extension (all with a length of 1 2 4 bytes, text's db being raw 32, da raw 16)
+ *   90–9f   array of 0–15   c7–c9  extension (all with a length of 1 2 4 bytes; da is raw 16, db is raw 32)
  *   a0–bf   raw of 0–31     ca, cb float  cc–cf  unsigned, 1 2 4 8 bytes
- *   c0      nothing         c1     none   dc–df  array, map with a count of 2 or 4 bytes        e0–ff  −32 … −1
+ *   c0      nil             c1     unused dc–df  array, map with a count of 2 or 4 bytes        e0–ff  −32 … −1
  */
 
-/** The value of a field; undefined: an array, map, float or extension, which no message has. */
+/**
+ * A decoded msgpack field value. Undefined stands for an array, map, float or extension, which no memberlist message
+ * uses.
+ */
 export type Scalar = number | boolean | null | Uint8Array | undefined
 
-/** The largest message has eight fields. Many more would be an attempt to fill the memory. */
+/** Maximum number of fields in a map, to prevent memory exhaustion. The largest real message has eight. */
 const MAX_FIELDS = 64
 
-/** By tag from c0 on: the size of the length or count after the tag, and the size of a fixed body, in bytes. */
+/** Sizes in bytes, indexed by tag minus 0xc0: of the length or count that follows the tag, and of a fixed-size body. */
 const LENGTH_BYTES = [0, 0, 0, 0, 1, 2, 4, 1, 2, 4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 4, 2, 4, 2, 4]
 const FIXED_BYTES = [0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 4, 8, 1, 2, 4, 8, 1, 2, 4, 8, 2, 3, 5, 9, 17, 0, 0, 0, 0, 0, 0, 0]
 
-/** Exact up to 2⁵³, rounded above. */
+/** Reads a big-endian integer. The result is exact up to 2⁵³ and rounded above that. */
 function integerAt(bytes: Uint8Array, at: number, form: { byteCount: number; signed: boolean }): number {
   const first = bytes[at] ?? 0
   let value = form.signed && first >= 0x80 ? -1 : 0
@@ -30,14 +33,17 @@ function integerAt(bytes: Uint8Array, at: number, form: { byteCount: number; sig
   return value
 }
 
-/** The head of a value: where its body is, and how many values belong to it. */
+/** The parsed header of a msgpack value: the position of its body and the number of nested values. */
 class Head {
   tag = 0
   bodyAt = 0
   bodyBytes = 0
   children = 0
 
-  /** 'more': the head is incomplete. After 'read' the body may still be incomplete. */
+  /**
+   * Parses the header at offset `at`. Returns 'more' if the header is incomplete. After 'read', the body may still be
+   * incomplete.
+   */
   read(bytes: Uint8Array, at: number): 'read' | 'more' | 'bad' {
     const tag = bytes[at]
     if (tag === undefined) return 'more'
@@ -65,7 +71,7 @@ class Head {
     return 'read'
   }
 
-  /** A raw value shares the memory of `bytes`. */
+  /** Decodes the value as a scalar. A raw value shares memory with `bytes`. */
   scalar(bytes: Uint8Array): Scalar {
     const { tag, bodyAt, bodyBytes } = this
     if (tag < 0x80) return tag
@@ -79,22 +85,25 @@ class Head {
   }
 }
 
-/** Finds the end of a number of values, even while their bytes still arrive. */
+/** Incrementally finds the end of a sequence of msgpack values while their bytes are still arriving. */
 export class Walk {
   readonly #head = new Head()
   readonly #limit: number
   #left: number
-  /** Where the next value begins. That may be beyond the bytes that have arrived. */
+  /** Offset of the next value, which may lie beyond the bytes received so far. */
   at: number
 
-  /** `limit`: the values have to end before it. */
+  /** Creates a scanner for `values` values that start at offset `at` and must end within `limit` bytes. */
   constructor(at: number, values: number, limit: number) {
     this.at = at
     this.#left = values
     this.#limit = limit
   }
 
-  /** 'done': `bytes` has all values, which end at `at`. `bytes` has to begin with those of the previous call. */
+  /**
+   * Scans the bytes received so far, which must extend those of the previous call. Returns 'done' once all values are
+   * complete; `at` is then their end offset.
+   */
   advance(bytes: Uint8Array): 'done' | 'more' | 'bad' | 'tooLarge' {
     while (this.#left > 0) {
       const found = this.#head.read(bytes, this.at)
@@ -111,8 +120,8 @@ export class Walk {
 export type Unpacked = Readonly<{ fields: ReadonlyMap<string, Scalar>; end: number }>
 
 /**
- * Reads the map of scalars that begins at `at`. Of two fields with the same name the last one counts. Raw values share
- * the memory of `bytes`, and names are compared byte by byte. Bytes after the map are ignored.
+ * Decodes the msgpack map of scalars at offset `at`. For duplicate field names the last value wins. Raw values share
+ * memory with `bytes`, names are compared byte by byte, and trailing bytes are ignored.
  */
 export function unpackMap(bytes: Uint8Array, at: number): Unpacked | 'truncated' | 'notMsgpack' {
   const head = new Head()
@@ -147,7 +156,7 @@ function nextScalar(
   return { value: head.children > 0 ? undefined : head.scalar(bytes), end: walk.at }
 }
 
-/** Writes values one after another. */
+/** Appends msgpack values to a growing buffer. */
 export class Packer {
   #bytes = Buffer.allocUnsafeSlow(128)
   #length = 0
@@ -167,12 +176,12 @@ export class Packer {
     return this
   }
 
-  /** A byte without a tag, such as a message's type. */
+  /** Writes one untagged byte, such as a message type. */
   byte(value: number): this {
     return this.#put(value, 0, 0)
   }
 
-  /** Bytes without a tag. */
+  /** Writes untagged bytes. */
   bytes(bytes: Uint8Array): this {
     this.#ensure(bytes.length)
     this.#bytes.set(bytes, this.#length)
@@ -184,14 +193,14 @@ export class Packer {
     return this.byte(0x80 | fieldCount)
   }
 
-  /** For a field that is unsigned in Go: 0 to 2³² − 1. */
+  /** Writes an integer from 0 to 2³² − 1 as Go encodes an unsigned field. */
   unsigned(value: number): this {
     if (value < 0x80) return this.byte(value)
     if (value < 0x100) return this.#put(0xcc, value, 1)
     return value < 0x1_0000 ? this.#put(0xcd, value, 2) : this.#put(0xce, value, 4)
   }
 
-  /** For a field that is signed in Go, here 0 to 2³¹ − 1: uses signed tags, but never the one for 1 byte. */
+  /** Writes an integer from 0 to 2³¹ − 1 as Go encodes a signed field: with signed tags, but never int 8. */
   signed(value: number): this {
     if (value < 0x80) return this.byte(value)
     return value < 0x8000 ? this.#put(0xd1, value, 2) : this.#put(0xd2, value, 4)
@@ -212,7 +221,7 @@ export class Packer {
     return this.bytes(value)
   }
 
-  /** A raw value, or nil if it is empty, as Go writes a nil slice. */
+  /** Writes a raw value, or nil if it is empty, as Go encodes a nil slice. */
   rawOrNothing(value: Uint8Array): this {
     return value.length === 0 ? this.byte(0xc0) : this.raw(value)
   }

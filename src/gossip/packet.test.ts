@@ -35,7 +35,7 @@ function kinds(messages: readonly GossipMessage[]): string {
   return messages.map(({ type }) => type).join(' ')
 }
 
-/** The message types in each vector, by its name. */
+/** The expected message types of each test vector, by vector name. */
 const KINDS: Readonly<Record<string, string>> = {
   ping: 'ping',
   ack: 'ack',
@@ -62,7 +62,7 @@ for (const [rows, envelope] of [
   [ENCRYPTED_PACKETS, KEYED],
 ] as const) {
   for (const [name, hex] of rows) {
-    test(`${envelope.key ? 'encrypted' : 'clear'}, ${name}: opened, and sealed byte for byte as serf does`, () => {
+    test(`gossip packet codec decodes and reproduces Serf's ${envelope.key ? 'encrypted' : 'clear'} packet "${name}" byte for byte`, () => {
       const bytes = fromHex(hex)
       const messages = opened(bytes, envelope)
       assert.equal(kinds(messages), KINDS[name])
@@ -71,7 +71,7 @@ for (const [rows, envelope] of [
       assert.equal(toHex(sealPacket(messages.map(encodeMessage), envelope, options)), hex)
     })
 
-    test(`${envelope.key ? 'encrypted' : 'clear'}, ${name}: truncated at every byte`, () => {
+    test(`decodeGossipPacket detects every truncation of the ${envelope.key ? 'encrypted' : 'clear'} packet "${name}"`, () => {
       for (let length = 0; length < hex.length / 2; length++) {
         const drops: GossipDrop[] = []
         const messages = openPacket(fromHex(hex).subarray(0, length), envelope, (why) => drops.push(why))
@@ -82,7 +82,7 @@ for (const [rows, envelope] of [
 }
 
 for (const [name, hex] of LABELLED_PACKETS) {
-  test(`with a label, ${name}: opened as memberlist sealed it, and only with that label`, () => {
+  test(`decodeGossipPacket accepts memberlist's labelled packet "${name}" only with the matching label`, () => {
     const keyBytes = Number(/(\d+) bytes/.exec(name)?.[1] ?? 0)
     const key = keyBytes === 0 ? null : Buffer.alloc(keyBytes, PACKET_KEY_BYTE)
     const envelope = { ...BLUE, key }
@@ -97,7 +97,7 @@ for (const [name, hex] of LABELLED_PACKETS) {
   })
 }
 
-test('every wrapping there is comes off again', () => {
+test('gossip packet codec round-trips combinations of label, encryption, checksum and compression', () => {
   for (const envelope of [BARE, KEYED, BLUE, { ...KEYED, label: 'x'.repeat(255), compress: false }]) {
     for (const crc of [false, true]) {
       const bytes = sealPacket([PING, SUSPECT, DEAD, DEAD, DEAD, DEAD], envelope, { crc })
@@ -106,43 +106,72 @@ test('every wrapping there is comes off again', () => {
   }
 })
 
-/** A compressed message. */
+/** Returns a compressed message in hex. */
 const lzw = (bytes: Uint8Array): string =>
   toHex(new Packer().byte(9).map(2).text('Algo').unsigned(0).text('Buf').raw(compress(bytes)).finish())
 const ping = toHex(PING)
-/** An unencrypted datagram and its drops. A single name: the whole datagram is dropped; `[]`: nothing is. */
+/**
+ * Each case gives an unencrypted packet and its drop reasons. A single reason means that the whole packet is dropped;
+ * an array lists the dropped parts.
+ */
 const CASES: readonly (readonly [string, string, GossipDrop | readonly GossipDrop[], string?])[] = [
   ['nothing', '', 'truncated'],
-  ['a type alone', '00', 'truncated'],
-  ['a push/pull in a datagram', hexOf('push/pull of three'), 'unknownType'],
-  ['an error in a datagram', hexOf('error'), 'unknownType'],
-  ['an encrypted frame of a stream', '0a00000001', 'unknownType'],
-  ['label: index before length', 'f4', 'truncated'],
-  ['label: shorter than it says', 'f404626c', 'truncated'],
-  ['label: empty', 'f400', 'wrongLabel'],
-  ['label: none is expected', `f404626c7565${ping}`, 'wrongLabel'],
-  ['checksum: cut', '0c0000', 'truncated'],
-  ['checksum: mismatch', `0c00000000${ping}`, 'badChecksum'],
-  ['checksum: of nothing', '0c00000000', 'truncated'],
-  ['checksum in a checksum', '0c12d64ace0c00000000', 'badChecksum'],
-  ['compound: index before length', '07', 'truncated'],
-  ['compound: of none', '0700', [], ''],
-  ['compound: lengths cut', '0702003d00', 'truncated'],
-  ['compound: 255 that are not there', '07ff', 'truncated'],
-  ['compound: the last is cut', `0702003d001f${ping}0383`, ['truncated'], 'ping'],
-  ['compound: one is longer than all', `0702ffff0001${ping}`, ['truncated', 'truncated'], ''],
-  ['compound: an empty part', `07020000003d${ping}`, ['truncated'], 'ping'],
-  ['compound: a part of an unknown type', `07020001003dff${ping}`, ['unknownType'], 'ping'],
-  ['compound: a part that is none', `07020003003d0081c1${ping}`, ['notMsgpack'], 'ping'],
-  ['compound in compound', `0701004107 01003d${ping}`, [], 'ping'],
-  ['compressed: not compressed', '0982a4416c676f00a3427566a3010203', 'badCompression'],
-  ['compressed: another algorithm', '0982a4416c676f01a3427566a0', 'badCompression'],
-  ['compressed: without bytes', '0981a4416c676f00', 'wrongField'],
-  ['compressed: no map', '0990', 'notMsgpack'],
-  ['compressed: nothing', lzw(new Uint8Array(0)), 'truncated'],
-  ['compressed twice', lzw(fromHex(lzw(PING))), [], 'ping'],
-  ['compressed five times', lzw(fromHex(lzw(fromHex(lzw(fromHex(lzw(fromHex(lzw(PING))))))))), 'tooLarge'],
-  ['LZW bomb', lzw(new Uint8Array(2 ** 22)), 'tooLarge'],
+  ['decodeGossipPacket drops a packet with only a type byte', '00', 'truncated'],
+  [
+    'decodeGossipPacket drops a push/pull message, which is valid only over TCP',
+    hexOf('push/pull of three'),
+    'unknownType',
+  ],
+  ['decodeGossipPacket drops an error message, which is valid only over TCP', hexOf('error'), 'unknownType'],
+  ['decodeGossipPacket drops an encrypted stream frame', '0a00000001', 'unknownType'],
+  ['decodeGossipPacket drops a label header without a length byte', 'f4', 'truncated'],
+  ['decodeGossipPacket drops a label that is shorter than its declared length', 'f404626c', 'truncated'],
+  ['decodeGossipPacket drops a packet with an empty label', 'f400', 'wrongLabel'],
+  ['decodeGossipPacket drops a labelled packet if no label is configured', `f404626c7565${ping}`, 'wrongLabel'],
+  ['decodeGossipPacket drops a packet with a truncated checksum', '0c0000', 'truncated'],
+  ['decodeGossipPacket drops a packet with a wrong checksum', `0c00000000${ping}`, 'badChecksum'],
+  ['decodeGossipPacket drops a checksum header without a payload', '0c00000000', 'truncated'],
+  ['decodeGossipPacket drops a packet with nested checksum headers', '0c12d64ace0c00000000', 'badChecksum'],
+  ['decodeGossipPacket drops a compound message without a count byte', '07', 'truncated'],
+  ['decodeGossipPacket accepts a compound message with no parts', '0700', [], ''],
+  ['decodeGossipPacket drops a compound message with a truncated length table', '0702003d00', 'truncated'],
+  ['decodeGossipPacket drops a compound message that declares 255 missing parts', '07ff', 'truncated'],
+  [
+    'decodeGossipPacket skips the truncated last part of a compound message',
+    `0702003d001f${ping}0383`,
+    ['truncated'],
+    'ping',
+  ],
+  [
+    'decodeGossipPacket skips all parts from one that is longer than the compound message',
+    `0702ffff0001${ping}`,
+    ['truncated', 'truncated'],
+    '',
+  ],
+  ['decodeGossipPacket skips an empty part of a compound message', `07020000003d${ping}`, ['truncated'], 'ping'],
+  ['decodeGossipPacket skips a compound part of unknown type', `07020001003dff${ping}`, ['unknownType'], 'ping'],
+  ['decodeGossipPacket skips a compound part that is not msgpack', `07020003003d0081c1${ping}`, ['notMsgpack'], 'ping'],
+  ['decodeGossipPacket accepts a nested compound message', `0701004107 01003d${ping}`, [], 'ping'],
+  [
+    'decodeGossipPacket drops a compressed message with invalid LZW data',
+    '0982a4416c676f00a3427566a3010203',
+    'badCompression',
+  ],
+  [
+    'decodeGossipPacket drops a compressed message with an unknown algorithm',
+    '0982a4416c676f01a3427566a0',
+    'badCompression',
+  ],
+  ['decodeGossipPacket drops a compressed message without a Buf field', '0981a4416c676f00', 'wrongField'],
+  ['decodeGossipPacket drops a compressed message that is not a msgpack map', '0990', 'notMsgpack'],
+  ['decodeGossipPacket drops a compressed message with empty content', lzw(new Uint8Array(0)), 'truncated'],
+  ['decodeGossipPacket accepts a message that was compressed twice', lzw(fromHex(lzw(PING))), [], 'ping'],
+  [
+    'decodeGossipPacket drops a message that was compressed five times',
+    lzw(fromHex(lzw(fromHex(lzw(fromHex(lzw(fromHex(lzw(PING))))))))),
+    'tooLarge',
+  ],
+  ['decodeGossipPacket drops an LZW decompression bomb', lzw(new Uint8Array(2 ** 22)), 'tooLarge'],
 ]
 for (const [name, hex, expected, left = ''] of CASES) {
   test(name, () => {
@@ -154,7 +183,7 @@ for (const [name, hex, expected, left = ''] of CASES) {
   })
 }
 
-test('LZW bombs side by side share one account', () => {
+test('decodeGossipPacket applies one decompression limit to all parts of a packet', () => {
   const bomb = fromHex(lzw(Buffer.concat([fromHex('08'), new Uint8Array(40_000)])))
   const drops: GossipDrop[] = []
   const messages = openPacket(sealPacket([bomb, bomb, bomb, PING], { ...BARE, compress: false }), BARE, (why) =>
@@ -165,18 +194,43 @@ test('LZW bombs side by side share one account', () => {
 })
 
 const OTHER_KEY: Envelope = { ...KEYED, key: Buffer.alloc(16, 9) }
-/** One random nonce in 256 looks like an empty message. */
+/** The nonce is fixed, because one random nonce in 256 parses as an empty message. */
 const NONCE = { crc: false, nonce: new Uint8Array(12).fill(7) }
 const NOT_VERIFYING: Envelope = { ...KEYED, verifyIncoming: false }
 const KEYS: readonly (readonly [string, Uint8Array, Envelope, string])[] = [
-  ['clear, where all is encrypted', SUSPECT, KEYED, 'notEncrypted'],
-  ['clear ping, which begins as version 0 does', PING, KEYED, 'notDecrypted'],
-  ['clear, where that is not verified yet', SUSPECT, NOT_VERIFYING, 'suspect'],
-  ['clear ping, where that is not verified yet', PING, NOT_VERIFYING, 'ping'],
-  ['encrypted, where that is not verified yet', sealPacket([PING], KEYED), NOT_VERIFYING, 'ping'],
-  ['another key', sealPacket([PING], OTHER_KEY), KEYED, 'notDecrypted'],
-  ['a key that is not used for sending', sealPacket([SUSPECT], { ...KEYED, verifyOutgoing: false }), BARE, 'suspect'],
-  ['encrypted, without a key', sealPacket([PING], OTHER_KEY, NONCE), BARE, 'malformed'],
+  ['decodeGossipPacket drops a plaintext packet if encryption is required', SUSPECT, KEYED, 'notEncrypted'],
+  [
+    'decodeGossipPacket reports a plaintext ping as undecryptable, because its type byte equals encryption version 0',
+    PING,
+    KEYED,
+    'notDecrypted',
+  ],
+  ['decodeGossipPacket accepts a plaintext packet if verifyIncoming is off', SUSPECT, NOT_VERIFYING, 'suspect'],
+  ['decodeGossipPacket accepts a plaintext ping if verifyIncoming is off', PING, NOT_VERIFYING, 'ping'],
+  [
+    'decodeGossipPacket accepts an encrypted packet if verifyIncoming is off',
+    sealPacket([PING], KEYED),
+    NOT_VERIFYING,
+    'ping',
+  ],
+  [
+    'decodeGossipPacket drops a packet encrypted with another key',
+    sealPacket([PING], OTHER_KEY),
+    KEYED,
+    'notDecrypted',
+  ],
+  [
+    'encodeGossipPacket sends plaintext if verifyOutgoing is off',
+    sealPacket([SUSPECT], { ...KEYED, verifyOutgoing: false }),
+    BARE,
+    'suspect',
+  ],
+  [
+    'decodeGossipPacket drops an encrypted packet if no key is configured',
+    sealPacket([PING], OTHER_KEY, NONCE),
+    BARE,
+    'malformed',
+  ],
 ]
 for (const [name, bytes, envelope, expected] of KEYS) {
   test(name, () => {
@@ -186,18 +240,18 @@ for (const [name, bytes, envelope, expected] of KEYS) {
   })
 }
 
-test('a datagram of more than 1,400 bytes is opened', () => {
+test('decodeGossipPacket accepts a packet larger than 1,400 bytes', () => {
   const many = Array.from({ length: 255 }, () => encodeMessage({ type: 'user', bytes: new Uint8Array(200) }))
   const bytes = sealPacket(many, { ...BARE, compress: false })
   assert(bytes.length > 50_000)
   assert.equal(opened(bytes, BARE).length, 255)
 })
 
-test('what does not become smaller is not compressed', () => {
+test('encodeGossipPacket skips compression if it does not shrink the packet', () => {
   assert.deepEqual(sealPacket([SUSPECT], BARE), SUSPECT)
 })
 
-test('the room is what messages may have, in the largest of wrappings', () => {
+test('computePayloadBudget returns the payload size that exactly fills a packet with all headers', () => {
   for (const envelope of [BARE, KEYED, BLUE, { ...KEYED, label: 'é' }, { ...KEYED, verifyOutgoing: false }]) {
     const room = packetRoom(envelope, 1400)
     const half = new Uint8Array(room / 2 - COMPOUND_BYTES_PER_MESSAGE).fill(8)
@@ -207,7 +261,7 @@ test('the room is what messages may have, in the largest of wrappings', () => {
   }
 })
 
-test('what no datagram can hold is a bug of the caller', () => {
+test('encodeGossipPacket throws for an invalid message count, an overlong label or an oversized message', () => {
   assert.throws(() => sealPacket([], BARE), assert.AssertionError)
   assert.throws(
     () =>

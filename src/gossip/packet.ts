@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Datagrams of the ring. The wrappings are optional, and in this order, outermost first:
+ * Encodes and decodes memberlist UDP packets. All layers are optional and appear in this order, outermost first:
  *
- *   label      | 244 | length 1–255 | label | …       in the clear, and authenticated where there is a key
- *   encrypted  | version 0 or 1 | …                   crypto.ts; no type byte of its own
- *   checksum   | 12 | CRC-32 of the rest, 4 | …       only to members that speak protocol 5
- *   compressed | 9 | map {Algo, Buf}                  only where that is shorter
+ *   label      | 244 | length 1–255 | label | …       in cleartext, and authenticated if there is a key
+ *   encrypted  | version 0 or 1 | …                   crypto.ts; has no type byte
+ *   checksum   | 12 | CRC-32 of the rest, 4 | …       only for members that support protocol version 5
+ *   compressed | 9 | map {Algo, Buf}                  only if the result is shorter
  *   compound   | 7 | count | length, 2 each | message | message | …
  *   message    codec.ts
  */
@@ -17,7 +17,10 @@ import { compress, decompress } from './lzw.ts'
 import { type GossipDrop, type GossipMessage, type MalformedGossip, MESSAGE_CODES } from './messages.ts'
 import { Packer, unpackMap } from './msgpack.ts'
 
-/** What all members of a ring share. `key`: 16, 24 or 32 bytes; null: no encryption. `label`: '' is none. */
+/**
+ * Encryption, label and compression settings that all members of a cluster share. `key` has 16, 24 or 32 bytes, or is
+ * null to disable encryption. An empty `label` means no label.
+ */
 export type Envelope = Readonly<{
   key: Uint8Array | null
   label: string
@@ -26,12 +29,15 @@ export type Envelope = Readonly<{
   verifyOutgoing: boolean
 }>
 
-/** `crc`: the receiver speaks protocol 5. `nonce`: 12 bytes that were never used before; random by default. */
+/**
+ * Options for encoding one gossip packet. Set `crc` if the receiver supports protocol version 5. `nonce` must be 12
+ * bytes that were never used before, and is random by default.
+ */
 export type SealOptions = Readonly<{ crc: boolean; nonce?: Uint8Array }>
 
-/** The overhead of each message in a compound one. */
+/** Overhead in bytes of each message within a compound message. */
 export const COMPOUND_BYTES_PER_MESSAGE = 2
-/** A compound message has the number of its parts in one byte. */
+/** Maximum number of messages in a compound message, whose count field is one byte. */
 export const COMPOUND_MAX_MESSAGES = 255
 
 const COMPOUND_HEADER_BYTES = 2
@@ -39,14 +45,17 @@ const CRC_HEADER_BYTES = 5
 const LABEL_HEADER_BYTES = 2
 const LABEL_MAX_BYTES = 255
 const LZW_ALGORITHM = 0
-/** The limit for all decompressed parts of a datagram: as much as a sender could send uncompressed. */
+/** Maximum total decompressed size of one packet in bytes. It equals what a sender could send uncompressed. */
 const MAX_DECOMPRESSED_BYTES = 65_536
-/** Members use two wrappings: a compressed compound message. The rest is tolerance. */
+/**
+ * Maximum nesting of compound and compressed messages. Real members use two levels, a compressed compound message; the
+ * rest is margin.
+ */
 const MAX_WRAPPINGS = 4
-/** These messages are only sent in streams. */
+/** Message types that are valid only in TCP streams. */
 const STREAM_CODES: ReadonlySet<number> = new Set([MESSAGE_CODES.pushPull, MESSAGE_CODES.error])
 
-/** The header with the name of the ring; empty for a ring without a name. */
+/** Encodes the header that carries the cluster's memberlist label. Returns no bytes for an empty label. */
 export function labelHeader(label: string): Uint8Array {
   if (label === '') return new Uint8Array(0)
   const bytes = Buffer.from(label)
@@ -55,8 +64,8 @@ export function labelHeader(label: string): Uint8Array {
 }
 
 /**
- * Encodes one datagram. Several messages become a compound one. The caller passes 1 to `COMPOUND_MAX_MESSAGES` messages
- * of at most 65,535 bytes each, and keeps to the size of a datagram (`packetRoom`).
+ * Encodes messages as one UDP packet, using a compound message if there are several. The caller must pass 1 to 255
+ * messages of at most 65,535 bytes each and stay within the payload budget (see `packetRoom`).
  */
 export function sealPacket(
   messages: readonly Uint8Array[],
@@ -86,13 +95,13 @@ function compound(messages: readonly Uint8Array[]): Uint8Array {
   return Buffer.concat([header, ...messages])
 }
 
-/** Compresses one message or several, for packets and streams. */
+/** Wraps encoded bytes in an LZW-compressed memberlist message, for use in packets and streams. */
 export function wrapCompressed(bytes: Uint8Array): Uint8Array {
   const packer = new Packer().byte(MESSAGE_CODES.compress).map(2).text('Algo').unsigned(LZW_ALGORITHM)
   return packer.text('Buf').raw(compress(bytes)).finish()
 }
 
-/** Decompresses at most `maxBytes`. `bytes` begin with the type byte. */
+/** Decompresses a compressed memberlist message, which starts at its type byte, to at most `maxBytes`. */
 export function unwrapCompressed(bytes: Uint8Array, maxBytes: number): Uint8Array | MalformedGossip {
   const unpacked = unpackMap(bytes, 1)
   if (typeof unpacked === 'string') return { malformed: unpacked }
@@ -110,8 +119,8 @@ function withChecksum(bytes: Uint8Array): Uint8Array {
 }
 
 /**
- * Decodes the messages of a datagram. The parts of a compound message are independent: malformed ones are reported to
- * `dropped` and left out. The result does not share the memory of `bytes`.
+ * Decodes the messages of a UDP packet. Malformed parts of a compound message are reported to the callback and skipped,
+ * without affecting the other parts. The result does not share memory with `bytes`.
  */
 export function openPacket(
   bytes: Uint8Array,
@@ -139,7 +148,10 @@ function withoutLabel(bytes: Uint8Array, label: string): Uint8Array | MalformedG
   return bytes.subarray(header.length)
 }
 
-/** A ring that does not verify yet accepts plain text, so that encryption can be introduced in steps. */
+/**
+ * Decrypts a packet if a key is configured. Accepts plaintext while `verifyIncoming` is off, so that encryption can be
+ * rolled out gradually.
+ */
 function decrypted(bytes: Uint8Array, envelope: Envelope): Uint8Array | MalformedGossip {
   if (!envelope.key) return bytes
   const plain = decrypt(bytes, { key: envelope.key, additional: Buffer.from(envelope.label) })
@@ -157,7 +169,7 @@ function withoutChecksum(bytes: Uint8Array): Uint8Array | MalformedGossip {
   return crc32(rest) === expected ? rest : { malformed: 'badChecksum' }
 }
 
-/** Decodes one datagram, with one size limit for all that is compressed in it. */
+/** Decodes one packet, applying a shared size limit to all of its compressed parts. */
 class Opening {
   readonly messages: GossipMessage[] = []
   readonly #dropped: (why: GossipDrop) => void
@@ -167,7 +179,10 @@ class Opening {
     this.#dropped = dropped
   }
 
-  /** The error in the whole datagram; null: its messages were taken. */
+  /**
+   * Decodes `bytes` and appends the result to `messages`. Returns an error if the input as a whole is malformed,
+   * otherwise null.
+   */
   open(bytes: Uint8Array, wrappings: number): MalformedGossip | null {
     const code = bytes[0]
     if (code === MESSAGE_CODES.compound || code === MESSAGE_CODES.compress) {
@@ -206,9 +221,9 @@ class Opening {
 }
 
 /**
- * The room for messages, each counted with `COMPOUND_BYTES_PER_MESSAGE` more, in a datagram of at most `limitBytes`. It
- * holds for every receiver, so it is smaller than memberlist's by the 5 bytes of a checksum. Compression only shrinks a
- * datagram.
+ * Returns the number of bytes available for messages in a packet of at most `limitBytes`, where each message costs an
+ * extra `COMPOUND_BYTES_PER_MESSAGE`. The budget is valid for every receiver, so it is smaller than memberlist's by the
+ * 5 checksum bytes. Compression never enlarges a packet.
  */
 export function packetRoom(envelope: Envelope, limitBytes: number): number {
   const encryption = envelope.key && envelope.verifyOutgoing ? ENCRYPTION_BYTES : 0

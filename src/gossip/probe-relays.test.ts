@@ -9,7 +9,7 @@ function relay(sequence: number, wantsNack = true): { to: typeof TO; sequence: n
   return { to: TO, sequence, wantsNack }
 }
 
-test('an answer goes back under the number of who asked, once', () => {
+test("IndirectPingTable returns an acked request once, with the requester's sequence number", () => {
   const relays = new Relays(500)
   relays.add(7, relay(1), 0)
   assert.equal(relays.ack(8), undefined)
@@ -18,7 +18,7 @@ test('an answer goes back under the number of who asked, once', () => {
   assert.equal(relays.nextMs(), undefined)
 })
 
-test('without one who asked for it has a nack in time, and an answer after that still counts', () => {
+test('IndirectPingTable emits a requested nack before the timeout and still accepts a later ack', () => {
   const relays = new Relays(500)
   relays.add(7, relay(1), 0)
   relays.add(8, relay(2, false), 100)
@@ -33,7 +33,7 @@ test('without one who asked for it has a nack in time, and an answer after that 
     [1],
   )
   assert.equal(relays.ack(7)?.sequence, 1)
-  assert.equal(relays.nextMs(), 600, 'the end of the second one, and the nack of the third')
+  assert.equal(relays.nextMs(), 600, "the second request expires when the third one's nack is due")
   assert.deepEqual(
     relays.expire(600).map(({ sequence }) => sequence),
     [3],
@@ -42,7 +42,7 @@ test('without one who asked for it has a nack in time, and an answer after that 
   assert.deepEqual([relays.expire(700), relays.nextMs()], [[], undefined])
 })
 
-test('many who ask at the same time are not all served, until the time of the first is over', () => {
+test('IndirectPingTable holds at most 512 requests and accepts new ones after they expire', () => {
   const relays = new Relays(500)
   let served = 0
   for (let ours = 0; ours < 1_000; ours++) if (relays.add(ours, relay(ours), 0)) served++
@@ -51,7 +51,7 @@ test('many who ask at the same time are not all served, until the time of the fi
   assert.ok(relays.add(2_000, relay(1), 500))
 })
 
-test('after a pause nobody hears anything of what was asked before', () => {
+test('IndirectPingTable.clear drops pending requests without emitting acks or nacks', () => {
   const relays = new Relays(500)
   relays.add(7, relay(1), 0)
   relays.clear()

@@ -18,10 +18,10 @@ type World = { prober: SwimProber; awareness: Awareness; members: Members; endan
 
 const random = (): number => 0
 
-/** `x`, and helpers that are suspects until the test changes that: only `x` is probed at first. */
+/** Creates a failure detector for the member `x` and the given helpers. `x` is probed first. */
 function world(x: Member | null, helpers: readonly Member[] = [], knobs = KNOBS): World {
   const members = new Members(member('self'))
-  // A new member takes the first place, so the last one is probed first, after ourselves.
+  // With this random source, a new member is inserted first, so the last one added is probed first.
   for (const one of [...helpers, ...(x ? [x] : [])]) members.add(one, random)
   const awareness = new Awareness(8)
   const made = { awareness, members, endangered: undefined as string | undefined }
@@ -50,7 +50,7 @@ function sequenceOf(actions: readonly ProbeAction[]): number {
   return first.ping.sequence
 }
 
-test('an answer in time ends it; the next one begins with the next interval', () => {
+test('SwimFailureDetector ends a probe on a timely ack and starts the next probe in the next interval', () => {
   const { prober, awareness } = world(member('x'))
   awareness.apply(2)
   const begun = prober.advance(0)
@@ -62,10 +62,10 @@ test('an answer in time ends it; the next one begins with the next interval', ()
   assert.equal(prober.nextMs, 1_000)
   assert.deepEqual(words(prober.advance(999)), [])
   assert.deepEqual(words(prober.advance(1_000)), ['ping x'])
-  assert.equal(prober.ack(sequenceOf(begun)), undefined, 'an answer to the last one is none to this one')
+  assert.equal(prober.ack(sequenceOf(begun)), undefined, 'an ack for the previous probe must not match the current one')
 })
 
-test('without an answer others are asked and TCP is tried; then it is accused, and the next one begins at once', () => {
+test('SwimFailureDetector falls back to indirect and TCP pings, then suspects the member and starts the next probe immediately', () => {
   const { prober, awareness } = world(member('x'), [member('a'), member('b'), member('c')])
   const begun = prober.advance(0)
   assert.deepEqual(words(begun), ['ping x'])
@@ -80,28 +80,28 @@ test('without an answer others are asked and TCP is tried; then it is accused, a
 })
 
 const VERDICTS: readonly (readonly [string, (world: World, sequence: number) => void, string, number])[] = [
-  ['both nacks', ({ prober }, n) => [n, n].forEach((one) => prober.nack(one)), 'accuse x', 4],
+  ['nacks from both helpers', ({ prober }, n) => [n, n].forEach((one) => prober.nack(one)), 'accuse x', 4],
   ['one nack', ({ prober }, n) => prober.nack(n), 'accuse x', 5],
   ['no nack', () => {}, 'accuse x', 6],
   ['more nacks than helpers', ({ prober }, n) => [n, n, n, n].forEach((one) => prober.nack(one)), 'accuse x', 4],
-  ['nacks of another probe', ({ prober }, n) => [1, 2].forEach((one) => prober.nack(n + one)), 'accuse x', 6],
-  ['an answer by TCP', ({ prober }, n) => prober.streamAck(n), 'answered x', 3],
+  ['nacks for another probe', ({ prober }, n) => [1, 2].forEach((one) => prober.nack(n + one)), 'accuse x', 6],
+  ['an ack over TCP', ({ prober }, n) => prober.streamAck(n), 'answered x', 3],
 ]
 
 for (const [name, hear, verdict, score] of VERDICTS) {
-  test(`the end of the interval after ${name}`, () => {
+  test(`SwimFailureDetector sets the probe result and the local health score after ${name}`, () => {
     const made = world(member('x'), [member('a'), member('b')])
     made.awareness.apply(4)
     const sequence = sequenceOf(made.prober.advance(0))
     made.prober.advance(500)
     hear(made, sequence)
-    assert.equal(made.prober.nextMs, 5_000, 'in ill health there is more time')
+    assert.equal(made.prober.nextMs, 5_000, 'a worse health score lengthens the probe interval')
     assert.equal(words(made.prober.advance(5_000))[0], verdict)
     assert.equal(made.awareness.score, score)
   })
 }
 
-test('with nobody who could vouch each failure counts against us a little', () => {
+test('SwimFailureDetector worsens the local health score by one for a failed probe without helpers', () => {
   const { prober, awareness } = world(member('x'))
   prober.advance(0)
   assert.deepEqual(words(prober.advance(500)), ['tcp x 500'])
@@ -110,14 +110,24 @@ test('with nobody who could vouch each failure counts against us a little', () =
 })
 
 const STREAMS: readonly (readonly [string, Member, typeof KNOBS, boolean])[] = [
-  ['asked for', member('x'), KNOBS, true],
-  ['switched off', member('x'), { ...KNOBS, disableTcpPings: true }, false],
-  ['not understood', member('x', { versions: Uint8Array.of(1, 2, 2, 0, 0, 0) }), KNOBS, false],
-  ['unknown whether understood', member('x', { versions: new Uint8Array(0) }), KNOBS, false],
+  ['sends a TCP fallback ping by default', member('x'), KNOBS, true],
+  ['sends no TCP ping if disableTcpPings is set', member('x'), { ...KNOBS, disableTcpPings: true }, false],
+  [
+    'sends no TCP ping to a member whose protocol version does not support it',
+    member('x', { versions: Uint8Array.of(1, 2, 2, 0, 0, 0) }),
+    KNOBS,
+    false,
+  ],
+  [
+    'sends no TCP ping to a member with unknown protocol versions',
+    member('x', { versions: new Uint8Array(0) }),
+    KNOBS,
+    false,
+  ],
 ]
 
 for (const [name, x, knobs, tried] of STREAMS) {
-  test(`ping by TCP ${name}`, () => {
+  test(`SwimFailureDetector ${name}`, () => {
     const { prober } = world(x, [], knobs)
     prober.advance(0)
     assert.equal(
@@ -127,12 +137,12 @@ for (const [name, x, knobs, tried] of STREAMS) {
   })
 }
 
-test('a suspect is told of what with its ping', () => {
+test('SwimFailureDetector piggybacks the suspect message on a ping to a suspected member', () => {
   const { prober } = world(member('x', { state: 'suspect' }))
   assert.deepEqual(words(prober.advance(0)), ['ping x suspect 3'])
 })
 
-test('every other turn goes to the suspect whose time is short', () => {
+test('SwimFailureDetector directs every second probe at the suspect with the earliest deadline', () => {
   const made = world(member('x'), [member('a', { state: 'suspect' }), member('b'), member('c')])
   made.endangered = 'a'
   const turns = Array.from({ length: 6 }, (_, turn) => {
@@ -144,7 +154,7 @@ test('every other turn goes to the suspect whose time is short', () => {
   assert.ok(turns.includes(false))
 })
 
-test('a probe whose answer we could not hear has no verdict', () => {
+test('SwimFailureDetector.abandon ends a probe without suspecting the member or changing the health score', () => {
   const { prober, awareness } = world(member('x'))
   prober.advance(0)
   prober.advance(500)
@@ -154,27 +164,27 @@ test('a probe whose answer we could not hear has no verdict', () => {
   assert.equal(awareness.score, 0)
 })
 
-test('late as it may be, a probe goes through all its stages before the verdict', () => {
+test('SwimFailureDetector sends indirect pings before suspecting a member, even if its timer fires late', () => {
   const { prober } = world(member('x'), [member('a')])
   prober.advance(0)
   const late = words(prober.advance(10_000))
   assert.deepEqual(late.slice(0, 2), ['ask a', 'accuse x'])
 })
 
-test('with nobody to probe it looks again after an interval', () => {
+test('SwimFailureDetector retries after one interval if there is no member to probe', () => {
   const { prober } = world(null)
   assert.deepEqual(prober.advance(0), [])
   assert.equal(prober.nextMs, 1_000)
 })
 
-test('a timeout longer than the interval leaves the verdict at the interval’s end', () => {
+test('SwimFailureDetector ends a probe at the end of the interval even if the probe timeout is longer', () => {
   const { prober } = world(member('x'), [member('a')], { ...KNOBS, probeTimeoutMs: 9_000 })
   prober.advance(0)
   assert.equal(prober.nextMs, 1_000)
   assert.deepEqual(words(prober.advance(1_000)).slice(0, 2), ['ask a', 'accuse x'])
 })
 
-test('sequence numbers go round', () => {
+test('SwimFailureDetector wraps sequence numbers around at 2³²', () => {
   const members = new Members(member('self'))
   const table = { members, awareness: new Awareness(8), random: () => 0.999_999_999_9, mostEndangered: () => undefined }
   const prober = new SwimProber(table, KNOBS, 0)

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * SWIM's probe, one at a time: a ping; without an answer within `probeTimeoutMs`, other members are asked to ping, and
- * TCP is tried. A member that has not answered by the end of the interval is suspected. The interval, not the timeout,
- * grows with our own health score. The helpers also report that they got no answer (a nack): without these reports, we
- * are probably cut off ourselves.
+ * The SWIM failure detector, which runs one probe at a time. It sends a direct ping. Without an ack within
+ * `probeTimeoutMs`, it asks other members for indirect pings and tries TCP. A member that has not acked by the end of
+ * the probe interval becomes suspect. The interval, but not the timeout, grows with the local health score. Helpers
+ * send a nack if their ping fails, so missing nacks suggest that this member itself is partitioned.
  */
 import type { Awareness } from './awareness.ts'
 import { type Member, protocolMax } from './member.ts'
@@ -19,11 +19,14 @@ export type ProbeKnobs = Readonly<{
 }>
 
 export type ProbeAction =
-  /** A suspect gets the accusation in the same packet, so that it can refute it at once. */
+  /**
+   * Sends a direct ping. A ping to a suspect piggybacks the suspect message, so that the member can refute it
+   * immediately.
+   */
   | Readonly<{ type: 'ping'; to: Member; ping: Ping; accusation: Suspect | null }>
   | Readonly<{ type: 'askToPing'; helpers: readonly Member[]; request: Omit<IndirectPing, 'nack'> }>
   | Readonly<{ type: 'pingStream'; to: Member; ping: Ping; withinMs: number }>
-  /** The member answered by TCP. Reported at the end of the interval. */
+  /** The member acked only over TCP. This is reported at the end of the probe interval. */
   | Readonly<{ type: 'answered'; name: string }>
   | Readonly<{ type: 'accuse'; name: string; incarnation: number }>
 
@@ -31,7 +34,7 @@ export type ProbeTable = Readonly<{
   members: Members
   awareness: Awareness
   random: Random
-  /** The suspect that may soon be declared dead. */
+  /** Returns the name of the suspect that is closest to being declared dead. */
   mostEndangered: () => string | undefined
 }>
 
@@ -48,7 +51,7 @@ type Running = {
   nacks: number
 }
 
-/** The protocol versions that support nacks, and pings by TCP. */
+/** The lowest memberlist protocol versions that support nacks and TCP pings. */
 const NACK_PROTOCOL = 4
 const STREAM_PING_PROTOCOL = 3
 
@@ -63,20 +66,20 @@ export class SwimProber {
   constructor(table: ProbeTable, knobs: ProbeKnobs, nowMs: number) {
     this.#table = table
     this.#knobs = knobs
-    // A random start: a member that does not see our packets cannot guess the number and answer for others.
+    // Start at a random sequence number, so that an off-path member cannot guess it and forge acks for others.
     this.#sequence = Math.floor(table.random() * 2 ** 32)
-    // A random time in the interval, so that members that start together do not stay in step.
+    // Start at a random offset in the interval, so that members that start together do not probe in lockstep.
     this.#nextStartMs = nowMs + table.random() * knobs.probeIntervalMs
   }
 
-  /** When `advance` is due. */
+  /** Returns when `advance` must be called next, in monotonic milliseconds. */
   get nextMs(): number {
     const running = this.#running
     if (!running) return this.#nextStartMs
     return running.isAsked ? running.deadlineMs : running.askAtMs
   }
 
-  /** The members that were asked to ping for the running probe. */
+  /** Returns the members that were asked to send indirect pings for the current probe. */
   get helpers(): readonly Member[] {
     return this.#running?.helpers ?? []
   }
@@ -95,7 +98,10 @@ export class SwimProber {
     return actions
   }
 
-  /** The name of the member that answered; undefined: this is not the expected answer. */
+  /**
+   * Handles an ack. Returns the name of the probed member, or undefined if the sequence number does not match the
+   * current probe.
+   */
   ack(sequence: number): string | undefined {
     const running = this.#running
     if (running?.ping.sequence !== sequence) return undefined
@@ -108,12 +114,14 @@ export class SwimProber {
     if (this.#running?.ping.sequence === sequence) this.#running.nacks++
   }
 
-  /** An answer by TCP counts only at the end of the interval: one by UDP is worth more. */
+  /**
+   * Records an ack received over TCP. It takes effect only at the end of the interval, because a UDP ack is preferred.
+   */
   streamAck(sequence: number): void {
     if (this.#running?.ping.sequence === sequence) this.#running.isAnsweredByStream = true
   }
 
-  /** This process was stopped and may have missed the answer: the probe ends without a result. */
+  /** Ends the current probe without a result, because this process was paused and may have missed the ack. */
   abandon(nowMs: number): void {
     if (!this.#running) return
     this.#running = undefined
@@ -122,7 +130,7 @@ export class SwimProber {
 
   #start(nowMs: number): ProbeAction[] {
     const { probeIntervalMs, probeTimeoutMs, gossipToTheDeadTimeMs } = this.#knobs
-    // At most one probe starts per interval. After a longer one the next starts at once.
+    // At most one probe starts per interval. If a probe takes longer, the next one starts immediately after it.
     this.#nextStartMs = nowMs + probeIntervalMs
     const target =
       this.#endangered() ?? this.#table.members.nextToProbe(nowMs - gossipToTheDeadTimeMs, this.#table.random)
@@ -139,7 +147,10 @@ export class SwimProber {
     return [{ type: 'ping', to: target, ping, accusation: target.state === 'alive' ? null : accusation }]
   }
 
-  /** Every other probe goes to a suspect: it hears of the accusation, and we may hear that it lives. */
+  /**
+   * Returns the most urgent suspect on every second call. Probing it delivers the suspect message and may show that it
+   * is alive.
+   */
   #endangered(): Member | undefined {
     const name = this.#isRoundsTurn ? undefined : this.#table.mostEndangered()
     this.#isRoundsTurn = !this.#isRoundsTurn
@@ -170,13 +181,13 @@ export class SwimProber {
       this.#table.awareness.apply(-1)
       return [{ type: 'answered', name: target.name }]
     }
-    // If no helper would send a nack, each failure counts a little against us.
+    // If no helper supports nacks, each failed probe worsens the local health score by one.
     this.#table.awareness.apply(nacksWanted > 0 ? Math.max(0, nacksWanted - nacks) : 1)
     return [{ type: 'accuse', name: target.name, incarnation }]
   }
 }
 
-/** Whether the member supports nacks. */
+/** Returns whether a member's protocol version supports nacks for indirect pings. */
 export function sendsNacks(member: Member): boolean {
   return protocolMax(member) >= NACK_PROTOCOL
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The options and the interface of a member of the ring. */
+/** Options and public interface of the memberlist implementation. */
 import type { Clock } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
 import type { Network, SocketAddress } from '../lib/sockets.ts'
@@ -7,53 +7,71 @@ import type { GossipConfig } from './config.ts'
 import type { Member, MemberView } from './member.ts'
 import type { GossipDrop } from './messages.ts'
 
-/** Another member with our name, as some member describes it. */
+/** Another node that uses this member's name, as reported by some member. */
 export type Namesake = SocketAddress & Pick<MemberView, 'incarnation' | 'meta'>
 
 export type GossipOptions = Readonly<{
-  /** The name of the Kubernetes node. */
+  /** Member name, which is the name of the Kubernetes Node. */
   name: string
-  /** For UDP and TCP. Others are told it, so it cannot be 0.0.0.0 or ::. Port 0 chooses one that is free for both. */
+  /**
+   * Address to bind for UDP and TCP. It is advertised to other members, so it cannot be 0.0.0.0 or ::. Port 0 selects a
+   * port that is free for both protocols.
+   */
   bind: SocketAddress
   config: GossipConfig
   key: Uint8Array | null
-  /** '' is none. */
+  /** The memberlist label that separates clusters, or '' for none. */
   label: string
-  /** At most 512 bytes. */
+  /** Node metadata of at most 512 bytes. */
   meta: Uint8Array
   network: Network
   clock: Clock
   random: () => number
   log: Log
   /**
-   * Until `appear`, this member only learns who is there: it leaves itself out of push/pulls, answers no ping, and sends
-   * no packet.
+   * Whether to start in observer mode. Until `appear` is called, this member only learns the membership: it omits
+   * itself from push/pulls, acks no pings and sends no packets.
    */
   isHidden?: boolean
-  /** While this returns true, no member is probed and no suspicion expires: this node's own link is down. */
+  /**
+   * Returns whether failure detection is suspended because this node's link is down. Meanwhile no member is probed and
+   * no suspicion expires.
+   */
   isDetectionSuspended?: () => boolean
-  /** Members that count as alive from the start, without telling others. */
+  /** Members that are treated as alive at startup, without being broadcast. */
   known?: readonly Omit<Member, 'state' | 'sinceMs'>[]
-  /** Possible addresses of members: strangers cannot take their places. Their number limits the message size. */
+  /**
+   * Returns the addresses at which members may run. Connections from other clients cannot evict their streams. The
+   * number of addresses also determines the maximum message size.
+   */
   hosts?: () => ReadonlySet<string>
-  /** MetalLB's by default. memberlist accepts no member whose delegate version it does not know. */
+  /**
+   * Protocol and delegate versions to advertise; defaults to MetalLB's. memberlist rejects a member whose delegate
+   * version it does not support.
+   */
   versions?: Uint8Array
 }>
 
-/** Receives the events of the ring, and is asked which members surely live. */
+/** Receives membership events, and supplies liveness information from a faster failure detector (BFD). */
 export type GossipListener = Readonly<{
-  /** Another member joined, is suspected, failed, left, came back, or changed its metadata. */
+  /** Called when another member joins, becomes suspect, fails, leaves, recovers or changes its metadata. */
   onChange(member: MemberView): void
-  /** A member took us for dead, and we have refuted it. */
+  /** Called after this member has refuted a dead message from the member `from`. */
   onAccused?(from: string): void
-  /** It may be an earlier process of ours, of whose end some member has not heard. */
+  /**
+   * Called when another node is reported under this member's name. It may be a previous process of this member whose
+   * exit some member has missed.
+   */
   onNamesake?(namesake: Namesake): void
-  /** The `detour` of a live member has changed. */
+  /** Called when the fallback path over which a live member is reachable changes. */
   onDetour?(member: MemberView): void
-  /** Somebody has sent something by TCP that cannot be read. Any stranger can cause this. */
+  /** Called when a malformed message arrives over TCP. Any unauthenticated client can trigger this. */
   onUnreadable?(): void
   hasProofOfLife(name: string): boolean
-  /** Asked when a suspect would be dead, and every 3 s as long as the answer is true. */
+  /**
+   * Returns whether BFD has recently received a packet from a suspect. Called when its suspicion expires, and then
+   * every 3 s while the result is true.
+   */
   hasFreshProof?(member: MemberView): boolean
 }>
 
@@ -65,38 +83,59 @@ export type GossipCounters = Readonly<{
   queued: number
 }>
 
-/** Membership in a ring. */
+/** The local member of a gossip cluster that is compatible with hashicorp/memberlist. */
 export type Gossip = Readonly<{
-  /** The bound address. */
+  /** The local address to which the UDP and TCP sockets are bound. */
   local: SocketAddress
   listen(listener: GossipListener): void
-  /** Whether no other member can hear of this one yet. */
+  /** Whether this member is still in observer mode and invisible to the other members. */
   isHidden: boolean
-  /** While hidden: the metadata of an earlier member with our name that the others still take for alive; else null. */
+  /**
+   * In observer mode, the metadata of a previous member with the same name that the others still consider alive;
+   * otherwise null.
+   */
   predecessor: Uint8Array | null
-  /** Ends the hiding, and tells the known members at once. */
+  /** Leaves observer mode and immediately sends an alive message to the known members. */
   appear(): void
-  /** Exchanges all known states with these members at the same time. Returns how many answered. Never rejects. */
+  /**
+   * Performs a push/pull with the given peers concurrently. Resolves to the number that responded, and never rejects.
+   */
   join(peers: readonly SocketAddress[]): Promise<number>
-  /** Whether a member with our own name and key answers there within `timeoutMs`. */
+  /**
+   * Resolves to whether a node with this member's name and key acks a TCP ping at the given address within `timeoutMs`.
+   */
   hasNamesakeAt(place: SocketAddress, timeoutMs: number): Promise<boolean>
-  /** Whether this member answers a ping by TCP within `timeoutMs`. */
+  /** Resolves to whether the named member acks a TCP ping within `timeoutMs`. */
   answers(name: string, timeoutMs: number): Promise<boolean>
-  /** The namesake is gone: tells the members that take it for us, and where we are. */
+  /**
+   * Reclaims this member's name after the conflicting node has gone, by broadcasting a leave for that node and an alive
+   * message with the local address.
+   */
   replace(namesake: Namesake): void
-  /** All known members, including ourselves, and the dead until they are forgotten. */
+  /** Returns all known members, including the local one and dead members that have not been reaped. */
   members(): readonly MemberView[]
-  /** Changes our metadata, with a new incarnation, and sends it at once. */
+  /** Updates the local metadata and broadcasts it immediately with a new incarnation number. */
   setMeta(meta: Uint8Array): void
-  /** A faster check has found the member dead: accepts that and sends it at once. */
+  /**
+   * Marks a member dead and broadcasts that immediately. Called when a faster failure detector (BFD) has lost the
+   * member.
+   */
   declareDead(name: string): void
-  /** Takes the members that died within the last `withinMs` for alive again: this node's own link was at fault. */
+  /**
+   * Marks the members that died within the last `withinMs` alive again. Called when the cause was this node's own link.
+   */
   revokeRecentDeaths(withinMs: number): void
-  /** Exchanges all known states with up to three live members; false: none of them answered. */
+  /** Performs a push/pull with up to three live members. Resolves to false if none of them responded. */
   resync(): Promise<boolean>
-  /** Tells all members that we leave. Resolves when that is sent, or after `timeoutMs`. We answer until `close`. */
+  /**
+   * Broadcasts a graceful leave. Resolves when it has been sent, or after `timeoutMs`. This member keeps responding
+   * until `close`.
+   */
   leave(timeoutMs: number): Promise<void>
-  /** Closes the sockets without a message. The others then find us dead, unless we have left. */
+  /**
+   * Closes the sockets without notifying other members. Unless `leave` was called, they will detect this member as
+   * failed.
+   */
   close(): void
   counters(): GossipCounters
 }>

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a member does by itself: it receives, applies news, gossips, exchanges states, and carries out effects. */
+/**
+ * The event loop of a memberlist member. It dispatches received messages, applies membership updates, schedules gossip
+ * rounds and push/pulls, and executes the resulting effects.
+ */
 import type { LogFields } from '../lib/log-fields.ts'
 import { zeroCounts } from '../lib/metric.ts'
 import type { Datagrams, SocketAddress } from '../lib/sockets.ts'
@@ -17,15 +20,16 @@ import { Sender } from './session-sender.ts'
 import { Timers } from './session-timers.ts'
 import { longestStream } from './stream.ts'
 
-/** How much news is applied in one go before other events get their turn. */
+/** Maximum number of membership updates applied before yielding to the event loop. */
 const NEWS_PER_TURN = 256
 const SUSPICION_EXTENSION_MS = 1000
 const COMPLAIN_AGAIN_MS = 60_000
-/** A list of up to this length is repeated in any case: it fits into a few packets. */
+/** A received state list up to this length is always rebroadcast, because it fits in a few packets. */
 const MOST_REPEATED = 32
 
 const NOBODY: ReadonlySet<string> = new Set()
 
+/** Connects the membership state machine, the failure detector, the UDP sender and the TCP transport of one member. */
 export class Participant {
   readonly members: Members
   readonly membership: SwimMembership
@@ -42,9 +46,9 @@ export class Participant {
   readonly #probing: Probing
   readonly #inbox: Inbox
   readonly #timers: Timers
-  /** Called after each round of gossip. */
+  /** Called after each gossip round. */
   onRound: (() => void) | undefined
-  /** The time of some round of gossip; the others are whole intervals later. */
+  /** Reference time of the gossip schedule in monotonic milliseconds. Rounds occur whole intervals after it. */
   #roundMs = 0
   readonly #complained = new Map<string, number>()
 
@@ -97,7 +101,7 @@ export class Participant {
   begin(): void {
     const { config, clock, random } = this.#options
     const nowMs = clock.monotonicMs()
-    // At a random moment of its period each, so that members that start together do not stay in step.
+    // Start each timer at a random offset in its period, so that members that start together do not run in lockstep.
     const first = (periodMs: number): number => nowMs + random() * periodMs
     if (!this.isHidden) this.#probing.begin()
     if (config.gossipIntervalMs > 0) this.#roundMs = first(config.gossipIntervalMs)
@@ -124,7 +128,9 @@ export class Participant {
     else for (const message of opened) this.#handle(message, from)
   }
 
-  /** Returns how many members were told at once. */
+  /**
+   * Executes membership effects. Returns the number of live members to which the last urgent update was sent directly.
+   */
   carryOut(effects: readonly Effect[]): number {
     const nowMs = this.#options.clock.monotonicMs()
     let told = 0
@@ -165,8 +171,9 @@ export class Participant {
   }
 
   /**
-   * The first list that a member gets after its restart is no news to the ring. A list without our name is repeated,
-   * because members that start together find each other by that.
+   * Merges the states of a push/pull. The first list that a member receives after a restart is already known to the
+   * cluster, so a long one is not rebroadcast. A list without this member's name is always rebroadcast, because that is
+   * how members that start together discover each other.
    */
   #merge(states: readonly RemoteState[]): void {
     const { size, self } = this.members
@@ -213,7 +220,10 @@ export class Participant {
     this.#armGossip(nowMs)
   }
 
-  /** Without news there are no rounds. They keep their beat, so that news waits half an interval on average. */
+  /**
+   * Schedules the next gossip round if updates are queued. Rounds keep their phase, so that an update waits half an
+   * interval on average.
+   */
   #armGossip(nowMs: number): void {
     const { gossipIntervalMs: everyMs } = this.#options.config
     if (everyMs <= 0 || !this.sender.hasNews || this.#timers.isArmed('gossip')) return
@@ -238,14 +248,20 @@ export class Participant {
     this.#timers.arm('suspicion', atMs, this.#expireSuspicions)
   }
 
-  /** A refutation cannot arrive while this node's link is down, so the suspects get more time. */
+  /**
+   * Expires overdue suspicions. While this node's link is down no refutation can arrive, so the deadlines are extended
+   * instead.
+   */
   readonly #expireSuspicions = (nowMs: number): void => {
     const isSuspended = this.#options.isDetectionSuspended?.()
     if (isSuspended) this.membership.shift(SUSPICION_EXTENSION_MS)
     this.carryOut(isSuspended ? [] : this.membership.expire(nowMs))
   }
 
-  /** What expired while this process was stopped says nothing about others: they get their time again. */
+  /**
+   * Handles a pause of this process. Timeouts that expired during the pause do not indicate remote failures, so the
+   * current probe is abandoned and suspicions are extended.
+   */
   #wake(pausedMs: number, nowMs: number): void {
     this.#probing.abandon(nowMs)
     this.membership.shift(pausedMs)
@@ -263,15 +279,16 @@ export class Participant {
 }
 
 /**
- * News that waits to be applied, while pings are answered at once. `alive` messages go first, and of each kind the
- * newest: under a flood, it is more important that a member lives than that it is suspected once more.
+ * Holds received membership updates until they are applied, so that pings can be acked without delay. Alive messages
+ * have priority, and each class is last-in, first-out, because under load a refutation matters more than another
+ * suspect message.
  */
 export class Inbox {
   readonly #depth: number
   readonly #alive: News[] = []
   readonly #others: News[] = []
 
-  /** `depth`: how many messages of each kind may wait. */
+  /** Creates a queue that holds up to `depth` alive messages and up to `depth` other updates. */
   constructor(depth: number) {
     this.#depth = depth
   }
@@ -280,7 +297,7 @@ export class Inbox {
     return this.#alive.length + this.#others.length
   }
 
-  /** False: the queue is full, and the message is lost. */
+  /** Adds an update. Returns false if the queue is full and the update was dropped. */
   put(news: News): boolean {
     const queue = news.type === 'alive' ? this.#alive : this.#others
     if (queue.length >= this.#depth) return false

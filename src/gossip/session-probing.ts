@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Probes on the wire: our own, those for other members, and the answers to theirs. */
+/**
+ * Performs the I/O of the SWIM failure detector: sends this member's probes, relays indirect pings for other members,
+ * and acks their pings.
+ */
 import type { Clock } from '../lib/clock.ts'
 import type { SocketAddress } from '../lib/sockets.ts'
 import { supervise } from '../lib/supervise.ts'
@@ -24,7 +27,9 @@ type Parts = Readonly<{
   clock: Clock
   random: Random
   carryOut: (effects: readonly Effect[]) => unknown
-  /** Whether this node's own link is down, so that a probe would say nothing about its target. */
+  /**
+   * Returns whether this node's link is down, in which case a failed probe would not indicate a failure of its target.
+   */
   isSuspended: () => boolean
 }>
 
@@ -44,12 +49,15 @@ export class Probing {
     this.#relays = new Relays(knobs.probeTimeoutMs)
   }
 
-  /** With an interval of 0 no member is probed, but others still get answers. */
+  /** Starts periodic probing. With an interval of 0 no member is probed, but incoming pings are still acked. */
   begin(): void {
     if (this.#knobs.probeIntervalMs > 0) this.#armProbe()
   }
 
-  /** This process was stopped, and may have missed answers. */
+  /**
+   * Discards all pending probes, indirect pings and path checks, because this process was paused and may have missed
+   * acks.
+   */
   abandon(nowMs: number): void {
     this.#prober.abandon(nowMs)
     this.#relays.clear()
@@ -75,9 +83,9 @@ export class Probing {
     const to = sourceOf(ping) ?? from
     const member = this.#memberAt(ping.sourceNode, to)
     if (!member || !isDeadOrLeft(member)) return this.#send(ping.sourceNode, to, ack)
-    // The member lives, and takes us for alive. Nobody probes it any more, so without this message it learns of its
-    // death only from the next exchange. It may refute that it has left, too: somebody may have replayed the leave of
-    // an earlier process.
+    // The sender is alive but recorded here as dead or left. It is no longer probed, so without this dead message it
+    // would learn of its state only at the next push/pull. It may also refute a leave, because an attacker may have
+    // replayed the leave of a previous process.
     const { name: node, incarnation } = member
     const death = { type: 'dead', incarnation, node, from: this.#parts.members.self.name } as const
     this.#parts.sender.toMember(member, ack, death)
@@ -131,7 +139,7 @@ export class Probing {
     const { members, sender, timers } = this.#parts
     for (const doubt of this.#doubts.take()) {
       const member = members.get(doubt.name)
-      // Without news in the packet: news is sent a limited number of times, and this path probably loses it.
+      // Do not piggyback updates: each has a limited number of transmissions, and this path probably loses them.
       if (!member) this.#doubts.end(doubt.name)
       else if (doubt.pingsLeft > 0) sender.toStranger(socketOf(member), this.#ping(member.name, doubt.sequence))
       else supervise('gossip ping by TCP', this.#settle(member, doubt))
@@ -139,7 +147,10 @@ export class Probing {
     if (this.#doubts.size > 0) timers.arm('detours', nowMs + this.#knobs.probeTimeoutMs / 2, this.#pingDoubted)
   }
 
-  /** No ping by UDP was answered. A ping by TCP decides whether the member needs the relay. */
+  /**
+   * Finishes a direct path check in which no UDP ping was acked. A TCP ping decides whether the member is reachable
+   * over TCP or only through the relay.
+   */
   async #settle(member: Member, doubt: Doubt): Promise<void> {
     const { exchange, membership, carryOut } = this.#parts
     const { disableTcpPings, probeTimeoutMs } = this.#knobs
@@ -154,7 +165,7 @@ export class Probing {
     this.#parts.sender.toStranger(to, message)
   }
 
-  /** Only a member at its known address gets queued news with the answer. */
+  /** Sends a message, and piggybacks queued updates only if the destination is a member at its known address. */
   #send(name: string, to: SocketAddress, message: GossipMessage): void {
     const member = this.#memberAt(name, to)
     if (member) this.#parts.sender.toMember(member, message)
@@ -212,7 +223,7 @@ export class Probing {
   }
 }
 
-/** The address that the sender wants its answer at. Older members do not send one. */
+/** Returns the address at which the sender of a ping expects the ack, or undefined for older members that send none. */
 function sourceOf(ping: Ping | IndirectPing): SocketAddress | undefined {
   const { sourceAddress, sourcePort } = ping
   if (sourcePort === 0 || !isUsableAddress(sourceAddress)) return undefined
@@ -222,22 +233,29 @@ function sourceOf(ping: Ping | IndirectPing): SocketAddress | undefined {
 type Relay = Readonly<{ to: SocketAddress; sequence: number; wantsNack: boolean }>
 type Waiting = Relay & { readonly nackAtMs: number; readonly endMs: number; isNacked: boolean }
 
-/** Further requests at the same time are ignored. */
+/** Maximum number of indirect pings relayed concurrently. Further requests are ignored. */
 const MOST_RELAYS = 512
-/** The part of the timeout before a nack, which has to arrive within the timeout (Lifeguard, §IV-A). */
+/**
+ * Fraction of the probe timeout after which a nack is sent, so that it arrives within the timeout (Lifeguard, §IV-A).
+ */
 const NACK_AFTER = 0.8
 
-/** Pings for other members. The requester gets the answer under its own number, or a nack if none comes in time. */
+/**
+ * Tracks the indirect pings that this member relays for others. The requester receives the ack under its own sequence
+ * number, or a nack if no ack arrives in time.
+ */
 export class Relays {
   readonly #timeoutMs: number
-  /** All requests wait equally long, so the first one is always the next. */
+  /** Pending requests by local sequence number. All have the same timeout, so insertion order is expiry order. */
   readonly #waiting = new Map<number, Waiting>()
 
   constructor(timeoutMs: number) {
     this.#timeoutMs = timeoutMs
   }
 
-  /** `ours`: the sequence number of our ping. False: too many requests are waiting. */
+  /**
+   * Registers a request under the sequence number of the local ping. Returns false if too many requests are pending.
+   */
   add(ours: number, relay: Relay, nowMs: number): boolean {
     if (this.#waiting.size >= MOST_RELAYS) return false
     const [nackAtMs, endMs] = [nowMs + this.#timeoutMs * NACK_AFTER, nowMs + this.#timeoutMs]
@@ -245,14 +263,14 @@ export class Relays {
     return true
   }
 
-  /** Our ping was answered. Returns the request. */
+  /** Removes and returns the request whose local ping was acked, or returns undefined if there is none. */
   ack(ours: number): Relay | undefined {
     const relay = this.#waiting.get(ours)
     this.#waiting.delete(ours)
     return relay
   }
 
-  /** The requests that get a nack now. Those whose time is over are removed. */
+  /** Returns the requests for which a nack is now due, and removes those that have timed out. */
   expire(nowMs: number): Relay[] {
     const nacks: Relay[] = []
     for (const [ours, waiting] of this.#waiting) {
@@ -264,7 +282,7 @@ export class Relays {
     return nacks
   }
 
-  /** When `expire` is due; undefined: no request is waiting. */
+  /** Returns when `expire` must be called next, or undefined if no request is pending. */
   nextMs(): number | undefined {
     let next: number | undefined
     for (const { nackAtMs, endMs, isNacked } of this.#waiting.values()) {
@@ -274,7 +292,7 @@ export class Relays {
     return next
   }
 
-  /** This process was stopped and may have missed answers: the requesters hear nothing from us. */
+  /** Drops all pending requests without sending nacks, because this process was paused and may have missed the acks. */
   clear(): void {
     this.#waiting.clear()
   }

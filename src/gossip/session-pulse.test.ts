@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import type { Clock } from '../lib/clock.ts'
 import { Timers } from './session-timers.ts'
 
-test('timers that are late together tell one pause, from the last one on', () => {
+test('GossipTimers reports a process pause once for several late timers, measured from the last timer that fired', () => {
   const fires: (() => void)[] = []
   let [nowMs, pausedMs] = [0, 0]
   const after: Clock['after'] = (_, fire) => {
@@ -13,13 +13,13 @@ test('timers that are late together tell one pause, from the last one on', () =>
   }
   const timers = new Timers({ monotonicMs: () => nowMs, wallMs: () => 0, after }, 250, (ms) => (pausedMs = ms))
   const rows = [
-    ['probe', 'in time', 200, 200, 0],
-    ['gossip', 'a little late', 400, 650, 0],
+    ['probe', 'on time', 200, 200, 0],
+    ['gossip', 'slightly late', 400, 650, 0],
     ['pushPull', 'late', 850, 1_101, 451],
-    ['suspicion', 'another one of the same pause', 900, 1_102, 0],
-    ['relays', 'in time again', 1_300, 1_300, 0],
+    ['suspicion', 'delayed by the same pause', 900, 1_102, 0],
+    ['relays', 'on time again', 1_300, 1_300, 0],
     ['inbox', 'a long pause', 1_500, 61_500, 60_200],
-    ['probe', 'one that was due long before', 1_400, 61_501, 0],
+    ['probe', 'due long before the pause ended', 1_400, 61_501, 0],
   ] as const
   for (const [timer, , dueMs] of rows) timers.arm(timer, dueMs, () => {})
   for (const [at, [, name, , firesMs, expected]] of rows.entries()) {

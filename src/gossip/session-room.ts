@@ -1,28 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Room for the TCP streams of one member. Strangers may fill it, but lose their place to a stream from a host of ours,
- * or to one that has sent something that takes the ring's key. The bytes of a message count until its end has arrived,
- * because only a whole message proves anything.
+ * Limits the memory used by a member's TCP streams. Unauthenticated clients may use the whole budget, but are evicted
+ * in favour of streams from cluster hosts and streams that have proved possession of the memberlist key. A message's
+ * bytes are charged until it is complete, because only a complete message can be authenticated.
  */
 import { SharedRoom, sourceOf } from '../lib/room.ts'
 import type { ByteStream } from '../lib/sockets.ts'
 
-/** The cost of a silent stream. */
+/** Memory charged for a stream that has no buffered data, in bytes. */
 const STREAM_BYTES = 8 * 1024
-/** Room for 256 silent streams, or a few long messages. */
+/** Minimum memory budget in bytes: enough for 256 idle streams or a few large messages. */
 const LEAST_BYTES = 256 * STREAM_BYTES
 const LONGEST_AT_ONCE = 4
 
-/** What a stream has proved. Streams that have proved less are closed first. */
+/** Trust levels of a stream. Streams with a lower level are evicted first. */
 const NOTHING = 0
 const ADDRESS_OF_HOST = 1
 const KEY = 2
 
 export type StreamRoomOptions = Readonly<{
   hosts: () => ReadonlySet<string>
-  /** The longest message that is accepted at the moment. */
+  /** Returns the current maximum size of a message in bytes. */
   longestBytes: () => number
-  /** The streams from this address take up so much that one of them was closed. */
+  /** Called when a stream from this address is closed to stay within the memory budget. */
   onCrowd: (address: string) => void
 }>
 
@@ -34,25 +34,28 @@ export class StreamRoom {
     this.#options = options
   }
 
-  /** `isAsked`: we have opened the connection, to a known address. */
+  /**
+   * Registers a new stream and evicts others if necessary. An outgoing stream was opened by this member to a known
+   * address and is fully trusted.
+   */
   admit(stream: ByteStream, isAsked: boolean): void {
     const { hosts, longestBytes } = this.#options
     const { address } = stream.remote
     const isKnown = isAsked || hosts().has(address)
     const standing = isAsked ? KEY : isKnown ? ADDRESS_OF_HOST : NOTHING
-    // Each of our hosts counts separately, even if all their addresses have the same prefix.
+    // Each cluster host is accounted for separately, even if all their addresses share a prefix.
     const source = isKnown ? address : sourceOf(address)
     this.#room.limit = Math.max(LEAST_BYTES, LONGEST_AT_ONCE * longestBytes())
     this.#end(this.#room.admit(stream, { source, size: STREAM_BYTES, standing }))
   }
 
-  /** The stream has this many buffered bytes. False: that is too much, and it was closed. */
+  /** Updates the number of bytes buffered for a stream. Returns false if the stream was evicted as a result. */
   keep(stream: ByteStream, bytes: number): boolean {
     this.#end(this.#room.change(stream, { size: STREAM_BYTES + bytes }))
     return this.#room.has(stream)
   }
 
-  /** The stream's message was valid. */
+  /** Raises the trust level of a stream that has delivered a valid message. */
   prove(stream: ByteStream): void {
     this.#room.change(stream, { standing: KEY })
   }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Sends by UDP: messages with as much queued news as fits in the packet, rounds of gossip, and urgent news. */
+/**
+ * Sends gossip over UDP: individual messages with piggybacked updates, periodic gossip rounds, and urgent broadcasts.
+ */
 
 import { countTokens, type TokenBucket } from '../lib/rate-limit.ts'
 import type { Datagrams } from '../lib/sockets.ts'
@@ -12,16 +14,25 @@ import type { News } from './membership.ts'
 import type { GossipMessage } from './messages.ts'
 import { COMPOUND_BYTES_PER_MESSAGE, COMPOUND_MAX_MESSAGES, type Envelope, packetRoom, sealPacket } from './packet.ts'
 
-/** Members that get urgent news at once. In larger rings gossip reaches the rest. */
+/**
+ * Maximum number of members to which an urgent update is sent directly. In larger clusters, gossip reaches the rest.
+ */
 const MOST_TOLD_AT_ONCE = 64
-/** How often urgent news is repeated. Even if a third of the packets is lost, three reach nearly all members. */
+/**
+ * Number of times an urgent update is repeated. Even at one third packet loss, three transmissions reach nearly all
+ * members.
+ */
 const REPEATS = 2
-/** Limits the packets with urgent news: a sender that makes us refute again and again must not cause a flood. */
+/**
+ * Token bucket rate limit for urgent packets, so that a sender that forces repeated refutations cannot cause a flood.
+ */
 const BURST_PACKETS = 2048
 const PACKETS_PER_SECOND = 512
-/** Shorter packets hardly ever get shorter by compression, and the attempt takes as long as their encryption. */
+/**
+ * Packets shorter than this are not compressed. They rarely shrink, and the attempt costs as much as their encryption.
+ */
 const LEAST_COMPRESSED_BYTES = 256
-/** The protocol version that supports checksums. */
+/** The lowest memberlist protocol version that supports checksums. */
 const CRC_PROTOCOL = 5
 
 export type SenderOptions = Readonly<{
@@ -30,7 +41,7 @@ export type SenderOptions = Readonly<{
   members: Members
   random: Random
   config: GossipConfig
-  /** Nothing is sent to members while this holds. */
+  /** Returns whether this member is in observer mode, in which nothing is sent to other members. */
   isHidden?: () => boolean
 }>
 
@@ -41,7 +52,10 @@ export class Sender {
   readonly #roomBytes: number
   readonly #uncompressed: Envelope
   readonly #urgent = new Map<string, { bytes: Uint8Array; repeats: number }>()
-  /** The last datagram. A round of gossip mostly tells all its members the same, and sealing costs more than sending. */
+  /**
+   * Caches the last encoded packet. A gossip round usually sends the same packet to all targets, and encoding costs
+   * more than sending.
+   */
   #last: Readonly<{ messages: readonly Uint8Array[]; crc: boolean; sealed: Uint8Array }> | undefined
   #urgentBucket: TokenBucket | undefined
 
@@ -55,7 +69,7 @@ export class Sender {
     return this.#broadcasts.size
   }
 
-  /** Whether a round of gossip would send anything. */
+  /** Returns whether a gossip round would send anything. */
   get hasNews(): boolean {
     return this.#broadcasts.size > 0 || this.#urgent.size > 0
   }
@@ -69,7 +83,10 @@ export class Sender {
     this.#broadcasts.queue(about, encodeMessage(news))
   }
 
-  /** Queues the news, and sends it straight to all members within the limits. Returns how many live ones were told. */
+  /**
+   * Queues an update and also sends it directly to all members, subject to the fan-out and rate limits. Returns the
+   * number of live members to which it was sent.
+   */
   tellAtOnce(about: string, news: News, nowMs: number): number {
     const bytes = encodeMessage(news)
     this.#broadcasts.queue(about, bytes)
@@ -77,19 +94,21 @@ export class Sender {
     return this.#atOnce(about, bytes, nowMs)
   }
 
-  /** Sends messages to a member, with queued news in the same packet. */
+  /** Sends messages to a member and piggybacks queued updates on the same packet. */
   toMember(to: Member, ...messages: readonly GossipMessage[]): void {
     const encoded = messages.map(encodeMessage)
     this.#packet(to, [...encoded, ...this.#beside(encoded)])
   }
 
-  /** Sends one message to any address. Nothing is added, so that a forged request cannot amplify traffic. */
+  /**
+   * Sends one message to an arbitrary address. Nothing is piggybacked, so that a forged request cannot amplify traffic.
+   */
   toStranger(to: Readonly<{ address: string; port: number }>, message: GossipMessage): void {
     this.sent++
     this.#options.datagrams.send(to, sealPacket([encodeMessage(message)], this.#options.envelope))
   }
 
-  /** One round of gossip: to a few members, including those that died recently, so that they can refute. */
+  /** Sends queued updates to a few random members. Recently dead members are included, so that they can refute. */
   gossip(nowMs: number): void {
     const { members, random, config } = this.#options
     for (const [about, urgent] of this.#urgent) {
@@ -112,7 +131,7 @@ export class Sender {
     const tokens = countTokens(this.#urgentBucket, { burst: BURST_PACKETS, refillMs: 1000 / PACKETS_PER_SECOND }, nowMs)
     const most = Math.min(MOST_TOLD_AT_ONCE, Math.floor(tokens))
     const living = members.pick(most, random, (member) => !isDeadOrLeft(member))
-    // Dead members may only have been cut off. The member that the news is about has to hear it, too.
+    // Dead members may only be partitioned. The subject of the update must also receive it.
     const isToHear = (member: Member): boolean =>
       member.state === 'dead' || (member.name === about && isDeadOrLeft(member))
     const lost = members.pick(most - living.length, random, isToHear)

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The timers of a session, by name. Late ones show that the process was stopped (SIGSTOP, a frozen VM, a starved
- * container). Meanwhile it received no answers, so what expired says nothing about other members.
+ * Named timers of a memberlist member, with pause detection. A late timer shows that the process was paused (SIGSTOP, a
+ * frozen VM, a CPU-starved container). It could not receive acks meanwhile, so expired timeouts do not indicate that
+ * other members have failed.
  */
 import type { Clock, Timer } from '../lib/clock.ts'
 
@@ -11,14 +12,14 @@ export class Timers {
   readonly #clock: Clock
   readonly #lateMs: number
   readonly #onPause: (pausedMs: number, nowMs: number) => void
-  /** When a timer last fired. */
+  /** When a timer last fired, in monotonic milliseconds. */
   #lastMs: number
   readonly #armed = new Map<TimerName, Timer>()
   #isClosed = false
 
   /**
-   * `lateMs`: a timer with a longer delay means that the process was stopped. `pausedMs` is the longest time that this
-   * may have taken.
+   * Creates the timer set. A timer that fires more than `lateMs` late indicates a pause, and `onPause` is called with
+   * an upper bound of its duration.
    */
   constructor(clock: Clock, lateMs: number, onPause: (pausedMs: number, nowMs: number) => void) {
     this.#clock = clock
@@ -31,7 +32,7 @@ export class Timers {
     return this.#armed.has(name)
   }
 
-  /** Replaces the timer with the same name. */
+  /** Schedules a timer for the monotonic time `atMs`, replacing any timer with the same name. */
   arm(name: TimerName, atMs: number, fire: (nowMs: number) => void): void {
     if (this.#isClosed) return
     this.cancel(name)

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A member of a ring that speaks the protocol of hashicorp/memberlist v0.5 (SWIM with Lifeguard), as MetalLB's speakers
- * do. The session owns sockets and timers and decides nothing: `membership.ts` applies news, `probe.ts` checks the
- * other members, `broadcasts.ts` chooses what to send.
+ * A gossip cluster member that implements the protocol of hashicorp/memberlist v0.5 (SWIM with Lifeguard), as used by
+ * MetalLB's speakers. This file owns the sockets and contains no protocol logic: `membership-state.ts` applies updates,
+ * `failure-detector.ts` probes the other members, and `broadcast-queue.ts` selects what to send.
  *
- * Differences from memberlist: our own news (deaths, leaving, refutations, new metadata) goes straight to all members.
- * A process that was stopped accuses nobody. A member that a faster check sees alive does not die because of rumours. A
- * member with an incompatible protocol stays out alone, instead of failing the exchange. A member that restarts in a
- * large ring does not repeat the list that it gets.
+ * Differences from memberlist:
+ *
+ * - Updates that originate here (deaths, leaves, refutations, new metadata) are sent directly to all members.
+ * - A process that was paused suspects no member because of the pause.
+ * - A member that a faster failure detector (BFD) considers alive is not declared dead on a dead message alone.
+ * - A member with an incompatible protocol version is excluded without failing the whole push/pull.
+ * - A member that restarts in a large cluster does not rebroadcast the state list that it receives.
  */
 import { Fault } from '../lib/fault.ts'
 import type { Datagrams, NetworkFault, SocketAddress, StreamServer } from '../lib/sockets.ts'
@@ -26,10 +29,10 @@ import { Participant } from './session-participant.ts'
 export type { MemberView } from './member.ts'
 export type { Gossip, GossipCounters, GossipListener, GossipOptions, Namesake } from './session-options.ts'
 
-/** Push/pulls of one `join` at the same time, and those of one `resync`, of which the first success counts. */
+/** Number of concurrent push/pulls in one `join`, and in one `resync`, which succeeds with the first response. */
 const JOINS_AT_ONCE = 8
 const RESYNC_WITH = 3
-/** The time for the kernel to take the sent packets. */
+/** Time allowed for the kernel to accept the packets that were sent. */
 const FLUSH_MS = 5
 
 class Session implements Gossip {
@@ -85,7 +88,7 @@ class Session implements Gossip {
 
   async #ping(node: string, place: SocketAddress, timeoutMs: number): Promise<boolean> {
     const { self } = this.#participant.members
-    // The answer has to have this number, which a recorded one does not.
+    // A random sequence number prevents a recorded ack from being replayed.
     const sequence = Math.floor(this.#options.random() * 2 ** 32)
     const source = { sourceAddress: self.address, sourcePort: self.port, sourceNode: self.name }
     return await this.#participant.exchange.ping(place, { type: 'ping', sequence, node, ...source }, timeoutMs)
@@ -155,7 +158,10 @@ class Session implements Gossip {
   }
 }
 
-/** Binds the sockets and starts. Rejects with Fault<NetworkFault>; `noAddress`: others cannot be told the address. */
+/**
+ * Binds the UDP and TCP sockets and starts a memberlist member. Rejects with a network error, whose code is `noAddress`
+ * if the bind address cannot be advertised to other members.
+ */
 export async function openGossip(options: GossipOptions): Promise<Gossip> {
   const address = addressBytes(options.bind.address)
   if (!address) {
@@ -169,7 +175,8 @@ export async function openGossip(options: GossipOptions): Promise<Gossip> {
   const { port } = sockets.datagrams.local
   const { name, meta, versions = MEMBERLIST_VERSIONS } = options
   const sinceMs = options.clock.monotonicMs()
-  // Higher than that of any earlier process: some members may still know it as left, and ignore anything older.
+  // Start above the incarnation of any previous process, because some members may still record that one as left and
+  // ignore lower numbers.
   const incarnation = Math.max(1, Math.floor(options.clock.wallMs() / 1000))
   const self: Member = { name, address, port, meta, versions, state: 'alive', incarnation, sinceMs }
   const participant = new Participant(options, self, sockets.datagrams)
@@ -182,13 +189,16 @@ export async function openGossip(options: GossipOptions): Promise<Gossip> {
 }
 
 type Sockets = Readonly<{ datagrams: Datagrams; streams: StreamServer }>
-/** The receiver of incoming data; null until it exists. */
+/** Holds the dispatcher for incoming data, which is null until it has been created. */
 type Heard = { participant: Participant | null }
 
-/** If the system chooses the port for UDP, that port may be taken for TCP. */
+/** Maximum number of bind attempts with port 0. The port that the kernel selects for UDP may be in use for TCP. */
 const BIND_TRIES = 10
 
-/** Binds the sockets of a member to one port: UDP for short messages, TCP for long ones. Rejects with Fault<NetworkFault>. */
+/**
+ * Binds a UDP socket for short messages and a TCP listener for long ones to the same port. Rejects with a network
+ * error.
+ */
 async function bindBoth({ network, bind, log }: GossipOptions, heard: Heard): Promise<Sockets> {
   const onFault = (fault: Error): void => log.warn('socket of the ring', { error: fault.message })
   for (let tries = 1; ; tries++) {

@@ -30,7 +30,10 @@ function readAll(bytes: Uint8Array, envelope: Envelope): GossipMessage | Malform
   return new StreamReader(envelope).push(bytes)
 }
 
-/** Reads one byte at a time. The message has to come with the last byte, not earlier, and nothing after it. */
+/**
+ * Feeds the reader one byte at a time. Asserts that the message is returned exactly at the last byte, and nothing
+ * afterwards.
+ */
 function readSlowly(bytes: Uint8Array, envelope: Envelope): GossipMessage | MalformedGossip | null {
   const reader = new StreamReader(envelope)
   for (const byte of bytes.subarray(0, -1)) assert.equal(reader.push(Uint8Array.of(byte)), null)
@@ -39,7 +42,7 @@ function readSlowly(bytes: Uint8Array, envelope: Envelope): GossipMessage | Malf
   return answer
 }
 
-/** The vectors, and the envelopes that they were sealed with. */
+/** The test vectors, each with the wire settings that were used to encode it. */
 const VECTORS: readonly (readonly [string, string, Envelope])[] = [
   ...STREAMS.map(([name, hex]) => [`serf ${name}`, hex, BARE] as const),
   ...ENCRYPTED_STREAMS.map(([name, hex]) => [`serf, encrypted, ${name}`, hex, SERF] as const),
@@ -55,7 +58,7 @@ const VECTORS: readonly (readonly [string, string, Envelope])[] = [
 ]
 
 for (const [name, hex, envelope] of VECTORS) {
-  test(`${name}: the same whole and byte by byte, and sealed as memberlist does`, () => {
+  test(`gossip stream codec decodes the vector "${name}" whole and byte by byte, and re-encodes it as memberlist does`, () => {
     const bytes = fromHex(hex)
     const message = readAll(bytes, envelope)
     assert(message !== null && !('malformed' in message), JSON.stringify(message))
@@ -63,12 +66,13 @@ for (const [name, hex, envelope] of VECTORS) {
     const nonceAt = labelHeader(envelope.label).length + 6
     const again = sealStream(encodeMessage(message), envelope, { nonce: bytes.slice(nonceAt, nonceAt + 12) })
     assert.deepEqual(readAll(again, envelope), message)
-    // go-msgpack 0.5, in serf, writes lengths unsigned, and protocol 1 pads. Both are read, and written as by v0.5.1.
+    // Serf's go-msgpack 0.5 writes lengths as unsigned, and protocol version 1 pads. Both forms are decoded, but the
+    // encoder follows memberlist v0.5.1.
     if (!name.startsWith('serf') && !name.includes('protocol 1')) assert.equal(toHex(again), hex)
   })
 }
 
-test('serf joins: each side tells whom it knows, and its state', () => {
+test('GossipStreamReader decodes the member lists and user state of captured Serf joins', () => {
   const told = STREAMS.map(([, hex]) => {
     const message = readAll(fromHex(hex), BARE)
     assert(message && 'nodes' in message)
@@ -82,7 +86,7 @@ test('serf joins: each side tells whom it knows, and its state', () => {
   ])
 })
 
-/** User state of 21 MiB of zeros, LZW-compressed to some kilobytes. */
+/** 21 MiB of zeros, LZW-compressed to a few kilobytes. */
 const bombHex = toHex(
   new Packer()
     .byte(9)
@@ -99,46 +103,101 @@ const changed = frame(THREE).replace(/.$/, (digit) => (digit === '0' ? '1' : '0'
 const BLUE: Envelope = { ...PLAIN, label: 'blue' }
 const CASES: readonly (readonly [string, string, Envelope, string | null])[] = [
   ['nothing', '', BARE, null],
-  ['node count far above the data: nothing is waited for', '0681a54e6f646573d200010000', BARE, 'tooLarge'],
-  ['node count above the data', '0681a54e6f64657305', BARE, null],
-  ['node count above the data, compressed', wrap('0681a54e6f64657305'), BARE, 'truncated'],
-  ['node count of −1', '0681a54e6f646573ff', BARE, 'wrongField'],
-  ['user state of 20 MiB: more is needed', '0681ac5573657253746174654c656ed2013fffe0', BARE, null],
-  ['user state over 20 MiB', '0681ac5573657253746174654c656ed201400000', BARE, 'tooLarge'],
-  ['user state size far above the data', '0681ac5573657253746174654c656ed3000000ffffffffff', BARE, 'wrongField'],
-  ['user state above the data, compressed', wrap('0681ac5573657253746174654c656e05'), BARE, 'truncated'],
-  ['user message length above the data', '0881aa557365724d73674c656e0575', BARE, null],
-  ['user message length above the data, compressed', wrap('0881aa557365724d73674c656e0575'), BARE, 'truncated'],
-  ['user message length over 20 MiB', '0881aa557365724d73674c656ed27fffffff', BARE, 'tooLarge'],
-  ['user message length of −1', '0881aa557365724d73674c656eff', BARE, 'wrongField'],
-  ['LZW bomb', bombHex, BARE, 'tooLarge'],
-  ['not compressed', '0982a4416c676f00a3427566a3010203', BARE, 'badCompression'],
-  ['compressed nothing', wrap(''), BARE, 'truncated'],
-  ['compressed twice', wrap(wrap(THREE)), BARE, 'unknownType'],
-  ['compressed bytes of 4 GiB', '0982a4416c676f00a3427566dbffffffff', BARE, 'tooLarge'],
-  ['a map of 4 billion', '00dfffffffff', BARE, 'tooLarge'],
-  ['no msgpack', '00c1', BARE, 'notMsgpack'],
-  ['a number in place of the header', '0605', BARE, 'notMsgpack'],
-  ['an unknown type', '63', BARE, 'unknownType'],
-  ['what only travels in datagrams', hexOf('suspect'), BARE, 'unknownType'],
+  [
+    'GossipStreamReader rejects a node count above the limit without waiting for the data',
+    '0681a54e6f646573d200010000',
+    BARE,
+    'tooLarge',
+  ],
+  ['GossipStreamReader waits for more bytes if declared nodes are missing', '0681a54e6f64657305', BARE, null],
+  [
+    'GossipStreamReader rejects a compressed push/pull with missing nodes',
+    wrap('0681a54e6f64657305'),
+    BARE,
+    'truncated',
+  ],
+  ['GossipStreamReader rejects a node count of −1', '0681a54e6f646573ff', BARE, 'wrongField'],
+  ['GossipStreamReader waits for user state just under 20 MiB', '0681ac5573657253746174654c656ed2013fffe0', BARE, null],
+  [
+    'GossipStreamReader rejects a push/pull whose user state takes it over 20 MiB',
+    '0681ac5573657253746174654c656ed201400000',
+    BARE,
+    'tooLarge',
+  ],
+  [
+    'GossipStreamReader rejects a user state length above 32 bits',
+    '0681ac5573657253746174654c656ed3000000ffffffffff',
+    BARE,
+    'wrongField',
+  ],
+  [
+    'GossipStreamReader rejects a compressed push/pull with missing user state',
+    wrap('0681ac5573657253746174654c656e05'),
+    BARE,
+    'truncated',
+  ],
+  ['GossipStreamReader waits for the rest of an incomplete user message', '0881aa557365724d73674c656e0575', BARE, null],
+  [
+    'GossipStreamReader rejects a compressed user message that is incomplete',
+    wrap('0881aa557365724d73674c656e0575'),
+    BARE,
+    'truncated',
+  ],
+  ['GossipStreamReader rejects a user message over 20 MiB', '0881aa557365724d73674c656ed27fffffff', BARE, 'tooLarge'],
+  ['GossipStreamReader rejects a user message length of −1', '0881aa557365724d73674c656eff', BARE, 'wrongField'],
+  ['GossipStreamReader rejects an LZW decompression bomb', bombHex, BARE, 'tooLarge'],
+  ['GossipStreamReader rejects invalid LZW data', '0982a4416c676f00a3427566a3010203', BARE, 'badCompression'],
+  ['GossipStreamReader rejects a compressed message with empty content', wrap(''), BARE, 'truncated'],
+  ['GossipStreamReader rejects a message that was compressed twice', wrap(wrap(THREE)), BARE, 'unknownType'],
+  [
+    'GossipStreamReader rejects a compressed payload that declares 4 GiB',
+    '0982a4416c676f00a3427566dbffffffff',
+    BARE,
+    'tooLarge',
+  ],
+  ['GossipStreamReader rejects a map that declares 4 billion fields', '00dfffffffff', BARE, 'tooLarge'],
+  ['GossipStreamReader rejects invalid msgpack', '00c1', BARE, 'notMsgpack'],
+  ['GossipStreamReader rejects a number in place of the push/pull header', '0605', BARE, 'notMsgpack'],
+  ['GossipStreamReader rejects an unknown message type', '63', BARE, 'unknownType'],
+  ['GossipStreamReader rejects a message type that is valid only over UDP', hexOf('suspect'), BARE, 'unknownType'],
   ['HTTP', toHex(Buffer.from('GET / HTTP/1.1\r\n\r\n')), BARE, 'unknownType'],
-  ['label: none came', THREE, BLUE, 'wrongLabel'],
-  ['label: another', `${header('grey')}${THREE}`, BLUE, 'wrongLabel'],
-  ['label: a longer one', `${header('blues')}${THREE}`, BLUE, 'wrongLabel'],
-  ['label: not expected', `${header('blue')}${THREE}`, PLAIN, 'wrongLabel'],
-  ['label: twice', `${header('blue')}${header('blue')}${THREE}`, BLUE, 'unknownType'],
-  ['label: index before length', 'f4', BLUE, null],
-  ['label: empty', 'f400', BLUE, 'wrongLabel'],
-  ['an unauthenticated join with encryption on', THREE, SERF, 'notEncrypted'],
-  ['encrypted, without a key', frame(THREE), BARE, 'notDecrypted'],
-  ['encrypted with another key', frame(THREE), { ...SERF, key: Buffer.alloc(16, 9) }, 'notDecrypted'],
-  ['encrypted for another label', `${header('blue')}${frame(THREE)}`, { ...SERF, label: 'blue' }, 'notDecrypted'],
-  ['encrypted and changed', changed, SERF, 'notDecrypted'],
-  ['encrypted frame of 4 GiB', '0affffffff', SERF, 'tooLarge'],
-  ['encrypted frame over 20 MiB', '0a01400001', SERF, 'tooLarge'],
-  ['encrypted frame of nothing', '0a00000000', SERF, 'notDecrypted'],
-  ['encrypted nothing', frame(''), SERF, 'truncated'],
-  ['encrypted frame in an encrypted frame', frame(frame(THREE)), SERF, 'unknownType'],
+  ['GossipStreamReader rejects a stream without the configured label', THREE, BLUE, 'wrongLabel'],
+  ['GossipStreamReader rejects a different label', `${header('grey')}${THREE}`, BLUE, 'wrongLabel'],
+  [
+    'GossipStreamReader rejects a label that extends the configured one',
+    `${header('blues')}${THREE}`,
+    BLUE,
+    'wrongLabel',
+  ],
+  ['GossipStreamReader rejects a label if none is configured', `${header('blue')}${THREE}`, PLAIN, 'wrongLabel'],
+  [
+    'GossipStreamReader rejects a repeated label header',
+    `${header('blue')}${header('blue')}${THREE}`,
+    BLUE,
+    'unknownType',
+  ],
+  ['GossipStreamReader waits for the length byte of a label header', 'f4', BLUE, null],
+  ['GossipStreamReader rejects an empty label', 'f400', BLUE, 'wrongLabel'],
+  ['GossipStreamReader rejects a plaintext join if encryption is required', THREE, SERF, 'notEncrypted'],
+  ['GossipStreamReader rejects an encrypted frame if no key is configured', frame(THREE), BARE, 'notDecrypted'],
+  [
+    'GossipStreamReader rejects a frame encrypted with another key',
+    frame(THREE),
+    { ...SERF, key: Buffer.alloc(16, 9) },
+    'notDecrypted',
+  ],
+  [
+    'GossipStreamReader rejects a frame encrypted for another label',
+    `${header('blue')}${frame(THREE)}`,
+    { ...SERF, label: 'blue' },
+    'notDecrypted',
+  ],
+  ['GossipStreamReader rejects a modified encrypted frame', changed, SERF, 'notDecrypted'],
+  ['GossipStreamReader rejects an encrypted frame that declares 4 GiB', '0affffffff', SERF, 'tooLarge'],
+  ['GossipStreamReader rejects an encrypted frame over 20 MiB', '0a01400001', SERF, 'tooLarge'],
+  ['GossipStreamReader rejects an encrypted frame of length 0', '0a00000000', SERF, 'notDecrypted'],
+  ['GossipStreamReader rejects an encrypted frame with empty plaintext', frame(''), SERF, 'truncated'],
+  ['GossipStreamReader rejects nested encrypted frames', frame(frame(THREE)), SERF, 'unknownType'],
 ]
 for (const [name, hex, envelope, expected] of CASES) {
   test(name, () => {
@@ -150,11 +209,11 @@ for (const [name, hex, envelope, expected] of CASES) {
   })
 }
 
-test('a push/pull in the clear is taken where that is not verified yet', () => {
+test('GossipStreamReader accepts a plaintext push/pull if verifyIncoming is off', () => {
   assert.deepEqual(readAll(fromHex(THREE), { ...SERF, verifyIncoming: false }), decodeMessage(fromHex(THREE)))
 })
 
-test('an answer goes without the label, as memberlist sends and expects it; what encrypts it covers the label', () => {
+test('gossip stream codec omits the label header from a response, as memberlist does, but authenticates the label', () => {
   const message = encodeMessage({ type: 'ack', sequence: 7, payload: new Uint8Array(0) })
   for (const envelope of [BLUE, { ...BLUE, key: fromHex(SERF_KEY) }]) {
     const answer = sealStream(message, envelope, { isAnswer: true })
@@ -169,17 +228,17 @@ test('an answer goes without the label, as memberlist sends and expects it; what
   assert.deepEqual(red.push(sealed), { malformed: 'notDecrypted' })
 })
 
-test('bytes behind the message are ignored', () => {
+test('GossipStreamReader ignores bytes after the message', () => {
   assert.deepEqual(readAll(fromHex(`${hexOf('ping')}ffff`), BARE), decodeMessage(fromHex(hexOf('ping'))))
 })
 
-test('a user message is framed, and read again', () => {
+test('gossip stream codec round-trips a user message', () => {
   for (const envelope of [BARE, PLAIN, SERF, { ...SERF, label: 'blue' }]) {
     assert.deepEqual(readSlowly(sealStream(encodeMessage(USER), envelope), envelope), USER)
   }
 })
 
-test('a message of as many bytes as are allowed, and one more', () => {
+test('GossipStreamReader accepts a message of exactly maxBytes and rejects a larger one', () => {
   const message = encodeMessage({ type: 'pushPull', nodes: [], userState: new Uint8Array(5000), join: false })
   const read = (maxBytes: number, envelope: Envelope) =>
     new StreamReader(envelope, { maxBytes }).push(sealStream(message, envelope))
@@ -189,7 +248,7 @@ test('a message of as many bytes as are allowed, and one more', () => {
   assert.deepEqual(read(message.length, { ...BARE, label: 'x'.repeat(255) }), decodeMessage(message))
 })
 
-test('a stream that never ends is cut off at the limit', () => {
+test('GossipStreamReader rejects an endless message when it reaches maxBytes', () => {
   const reader = new StreamReader(PLAIN, { maxBytes: 100_000 })
   const answers = [reader.push(fromHex('0682a54e6f6465730aa16187'))]
   for (let pushed = 0; pushed < 30 && answers.at(-1) === null; pushed++) {

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * TCP streams of the ring: each side sends one message. The wrappings are optional, and in this order, outermost first:
+ * Encodes and decodes memberlist TCP streams, in which each side sends one message. All layers are optional and appear
+ * in this order, outermost first:
  *
  *   label      | 244 | length 1–255 | label | …           only from the side that connects
- *   encrypted  | 10 | length, 4 | version | nonce … tag     the tag covers type, length and label as well (crypto.ts)
- *   compressed | 9 | map {Algo, Buf}                        even if that is longer
- *   message    ping, ack, error, push/pull, application's   codec.ts
+ *   encrypted  | 10 | length, 4 | version | nonce … tag     the tag also covers type, length and label (crypto.ts)
+ *   compressed | 9 | map {Algo, Buf}                        even if the result is longer
+ *   message    ping, ack, error, push/pull, user           codec.ts
  */
 import { decodeMessage, decodePushPullHeader, decodeUserHeader } from './codec.ts'
 import { decrypt, ENCRYPTION_BYTES, encrypt } from './crypto.ts'
@@ -13,23 +14,29 @@ import { type GossipMessage, type MalformedGossip, MESSAGE_CODES } from './messa
 import { Packer, Walk } from './msgpack.ts'
 import { type Envelope, labelHeader, unwrapCompressed, wrapCompressed } from './packet.ts'
 
-/** The limit for a stream, and for what is compressed in it, as in memberlist. */
+/** Maximum size of a gossip stream in bytes, both as received and after decompression, as in memberlist. */
 export const STREAM_MAX_BYTES = 20 * 1024 * 1024
-/** Enough for what a thousand usual members know of each other: a new member may not know yet how many there are. */
+/**
+ * Lower bound of the stream size limit in bytes. It fits the state of a thousand typical members, because a new member
+ * may not know the cluster size yet.
+ */
 const STREAM_LEAST_BYTES = 256 * 1024
-/** The longest entry in a push/pull: the longest name and metadata, an IPv6 address, and the names of all fields. */
+/**
+ * Maximum size of one push/pull entry in bytes: the longest name and metadata, an IPv6 address, and all field names.
+ */
 const MEMBER_BYTES = 1024
-/** Allows for as many unknown members again, or for bytes that grow when they are compressed. */
+/** Headroom for as many unknown members as known ones, or for data that grows when compressed. */
 const GROWTH = 2
 
 const FRAME_HEADER_BYTES = 5
 const FIRST_BYTES = 1024
-/** These messages have one map after their type byte. */
+/** Message types that consist of a single map after the type byte. */
 const PLAIN_CODES: ReadonlySet<number> = new Set([MESSAGE_CODES.ping, MESSAGE_CODES.ack, MESSAGE_CODES.error])
 
 /**
- * Encodes a message of `encodeMessage` for a stream. An application's message gets the header of streams. `nonce`: 12
- * bytes that were never used before; random by default. `isAnswer`: the other side has opened the connection.
+ * Frames an encoded memberlist message for a TCP stream, and adds the length header to a user message. `nonce` must be
+ * 12 bytes that were never used before, and is random by default. A response, sent on a connection that the peer
+ * opened, carries no label.
  */
 export function sealStream(
   message: Uint8Array,
@@ -48,7 +55,10 @@ export function sealStream(
   return envelope.label === '' || options.isAnswer ? bytes : Buffer.concat([labelHeader(envelope.label), bytes])
 }
 
-/** The longest message that a ring of this size needs: all that one of its members knows. */
+/**
+ * Returns the maximum stream size in bytes for a cluster with the given number of members, which is enough for one full
+ * push/pull.
+ */
 export function longestStream(members: number): number {
   return Math.min(STREAM_MAX_BYTES, Math.max(STREAM_LEAST_BYTES, members * MEMBER_BYTES * GROWTH))
 }
@@ -62,12 +72,12 @@ function withUserHeader(message: Uint8Array): Uint8Array {
   return packer.bytes(message.subarray(1)).finish()
 }
 
-/** Finds the end of an unencrypted message while its bytes arrive. It reads no byte twice. */
+/** Incrementally finds the end of an unencrypted message while its bytes arrive, without rescanning earlier bytes. */
 class Extent {
   readonly #limit: number
   #walk: Walk
   #stage: 'head' | 'nodes' = 'head'
-  /** The number of an application's bytes after the last map. */
+  /** Number of user payload bytes that follow the last map. */
   #restBytes = 0
 
   constructor(limit: number) {
@@ -75,7 +85,10 @@ class Extent {
     this.#walk = new Walk(1, 1, limit)
   }
 
-  /** Where the message ends; null: more bytes are needed. `bytes` has to begin with those of the previous call. */
+  /**
+   * Returns the offset at which the message ends, or null if more bytes are needed. `bytes` must extend those of the
+   * previous call.
+   */
   end(bytes: Uint8Array): number | MalformedGossip | null {
     const walked = this.#walk.advance(bytes)
     if (walked === 'more') return null
@@ -90,7 +103,7 @@ class Extent {
     return end > bytes.length ? null : end
   }
 
-  /** The first map says what follows it. */
+  /** Reads the first map, which declares how many nodes and payload bytes follow. */
   #readHead(bytes: Uint8Array): MalformedGossip | null {
     let nodeCount = 0
     if (bytes[0] === MESSAGE_CODES.pushPull) {
@@ -109,9 +122,9 @@ class Extent {
 }
 
 /**
- * Reads the one message of a stream, however it is split. After that it ignores further bytes and frees its buffer. It
- * holds at most `maxBytes` as received, and as many decompressed. Its memory grows with the received bytes, never with
- * the claims of a header.
+ * Reads the single message of a memberlist TCP stream from arbitrary chunks. Afterwards it ignores further bytes and
+ * frees its buffer. It holds at most `maxBytes` of received data and as much decompressed data. Memory grows with the
+ * bytes received, never with the lengths that a header declares.
  */
 export class StreamReader {
   readonly #envelope: Envelope
@@ -124,14 +137,17 @@ export class StreamReader {
   #extent: Extent | null = null
   #done = false
 
-  /** `isAnswer`: we have opened the connection. */
+  /** Creates a reader. Set `isResponse` if this member opened the connection, in which case no label is expected. */
   constructor(envelope: Envelope, options: Readonly<{ maxBytes?: number; isAnswer?: boolean }> = {}) {
     this.#envelope = envelope
     this.#maxBytes = options.maxBytes ?? STREAM_MAX_BYTES
     this.#labelRead = options.isAnswer ?? false
   }
 
-  /** Null: more bytes are needed, or the message was already returned. */
+  /**
+   * Consumes a chunk and returns the message once it is complete. Returns null if more bytes are needed or the message
+   * was already returned.
+   */
   push(bytes: Uint8Array): GossipMessage | MalformedGossip | null {
     if (this.#done) return null
     this.#append(bytes)
@@ -176,7 +192,7 @@ export class StreamReader {
     return this.#decode(bytes.subarray(0, end))
   }
 
-  /** Reports a wrong label even before all of it has arrived. */
+  /** Checks and removes the label header. Reports a mismatch even before the whole label has arrived. */
   #readLabel(): MalformedGossip | null {
     const expected = labelHeader(this.#envelope.label)
     if (expected.length === 0) {
@@ -205,7 +221,7 @@ export class StreamReader {
     return plain ? this.#decode(plain) : { malformed: 'notDecrypted' }
   }
 
-  /** A whole message, compressed or not. */
+  /** Decodes a complete message, decompressing it if necessary. */
   #decode(bytes: Uint8Array): GossipMessage | MalformedGossip {
     if (bytes[0] !== MESSAGE_CODES.compress) return decodeStreamed(bytes)
     const inner = unwrapCompressed(bytes, this.#maxBytes)

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How long a suspect has to refute (Lifeguard's dynamic timeout): the more members suspect it independently, the
- * shorter. It starts at `maxMs` and falls with the logarithm of the confirmations to `minMs`.
+ * Lifeguard's dynamic suspicion timeout: the time that a suspect has to refute. It starts at `maxMs` and falls to
+ * `minMs` with the logarithm of the number of independent confirmations.
  */
 export type SuspicionTimes = Readonly<{
-  /** Confirmations after which the time is `minMs`; 0: from the start. */
+  /** Number of confirmations at which the timeout reaches `minMs`. With 0, `minMs` applies from the start. */
   wanted: number
   minMs: number
   maxMs: number
@@ -12,26 +12,33 @@ export type SuspicionTimes = Readonly<{
 
 type Knobs = Readonly<{ suspicionMult: number; suspicionMaxTimeoutMult: number; probeIntervalMs: number }>
 
-/** The times in a ring of `members`, including ourselves and the suspect. */
+/** Returns the suspicion timeouts for a cluster of `members` members, including the local member and the suspect. */
 export function suspicionTimes(knobs: Knobs, members: number): SuspicionTimes {
   const { suspicionMult, suspicionMaxTimeoutMult, probeIntervalMs } = knobs
-  // Two fewer than the multiplier: others need two intervals to probe the suspect themselves.
+  // Expect two confirmations fewer than the multiplier, because other members need two intervals to probe the suspect
+  // themselves.
   const confirmations = suspicionMult - 2
   const scale = Math.max(1, Math.log10(Math.max(1, members)))
   const minMs = (suspicionMult * Math.floor(scale * 1000) * probeIntervalMs) / 1000
-  // If too few members could confirm, the shortest time applies at once.
+  // If too few members could confirm, the minimum timeout applies immediately.
   const wanted = members - 2 < confirmations ? 0 : Math.max(0, confirmations)
   return { wanted, minMs, maxMs: suspicionMaxTimeoutMult * minMs }
 }
 
-/** A live member refutes within a second. If it does not, it needs a fresh proof of its life after this time. */
+/**
+ * Grace period for a suspect that BFD considers alive. A live member refutes within a second; if it does not, it needs
+ * fresh proof of life after this period.
+ */
 const SPARED_MS = 3000
 
 export class Suspicion {
   #times: SuspicionTimes
-  /** The members that suspect it. The first one is no confirmation. */
+  /** The members that suspect this one. The first of them is not a confirmation. */
   readonly #from: Set<string>
-  /** The suspect has answered a probe since. It hears and sends, and only its refutation has not arrived yet. */
+  /**
+   * Whether the suspect has acked a probe since it was suspected. If so, it is reachable and only its refutation is
+   * outstanding.
+   */
   hasAnswered = false
   #isSpared = false
   #startMs: number
@@ -46,14 +53,20 @@ export class Suspicion {
     return this.#from.size - 1
   }
 
-  /** Adds a confirmation. True: others should hear of it, too. No more are kept than count. */
+  /**
+   * Records a confirmation. Returns true if it is new and should be rebroadcast. Confirmations beyond the expected
+   * number are ignored.
+   */
   confirm(from: string): boolean {
     if (this.confirmations >= this.#times.wanted || this.#from.has(from)) return false
     this.#from.add(from)
     return true
   }
 
-  /** The suspect would be dead now, but there is proof of its life: it gets 3 s more. False: it has had them. */
+  /**
+   * Grants a 3 s grace period to a suspect that BFD considers alive. Returns false if the grace period was already
+   * used.
+   */
   spare(nowMs: number): boolean {
     if (this.#isSpared) return false
     this.#isSpared = true
@@ -61,13 +74,13 @@ export class Suspicion {
     return true
   }
 
-  /** The suspect has 3 s from now on. */
+  /** Sets the suspicion deadline to 3 s from now. */
   prolong(nowMs: number): void {
     this.#times = { wanted: 0, minMs: SPARED_MS, maxMs: SPARED_MS }
     this.#startMs = nowMs
   }
 
-  /** When the suspect counts as dead. */
+  /** Returns when the suspect is declared dead, in monotonic milliseconds. */
   get deadlineMs(): number {
     const { wanted, minMs, maxMs } = this.#times
     if (wanted < 1) return this.#startMs + minMs
@@ -75,7 +88,7 @@ export class Suspicion {
     return this.#startMs + Math.max(minMs, Math.floor(maxMs - fraction * (maxMs - minMs)))
   }
 
-  /** This process was stopped for so long, and may have missed the refutation. */
+  /** Extends the deadline by the time for which this process was paused and may have missed the refutation. */
   shift(byMs: number): void {
     this.#startMs += byMs
   }

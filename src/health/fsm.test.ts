@@ -10,30 +10,54 @@ const FALLEN = 'status 503'
 const at = (state: ProbeState, inRow: number): GateSession => ({ state, inRow })
 
 const STEPS: [string, GateSession, ProbeResult, GateSession, string | null][] = [
-  ['unknown: the first good one', NEW_GATE, OK, at('unknown', 1), null],
-  ['unknown: the second good one', at('unknown', 1), OK, at('passing', 2), RISEN],
-  ['unknown: the first bad one', NEW_GATE, BAD, at('unknown', -1), null],
-  ['unknown: the second bad one', at('unknown', -1), BAD, at('unknown', -2), null],
-  ['unknown: the third bad one', at('unknown', -2), BAD, at('failing', -3), FALLEN],
-  ['unknown: bad after good', at('unknown', 1), BAD, at('unknown', -1), null],
-  ['unknown: good after two bad', at('unknown', -2), OK, at('unknown', 1), null],
-  ['passing: one more good one', at('passing', 2), OK, at('passing', 2), null],
-  ['passing: the first bad one', at('passing', 2), BAD, at('passing', -1), null],
-  ['passing: the second bad one', at('passing', -1), BAD, at('passing', -2), null],
-  ['passing: the third bad one', at('passing', -2), BAD, at('failing', -3), FALLEN],
-  ['passing: good after two bad', at('passing', -2), OK, at('passing', 1), null],
-  ['passing: good again', at('passing', 1), OK, at('passing', 2), null],
-  ['failing: one more bad one', at('failing', -3), BAD, at('failing', -3), null],
-  ['failing: the first good one', at('failing', -3), OK, at('failing', 1), null],
-  ['failing: the second good one', at('failing', 1), OK, at('passing', 2), RISEN],
-  ['failing: bad after one good', at('failing', 1), BAD, at('failing', -1), null],
-  ['failing: three bad ones say nothing new', at('failing', -2), BAD, at('failing', -3), null],
+  ['stays unknown after the first success', NEW_GATE, OK, at('unknown', 1), null],
+  ['goes from unknown to passing after the second success', at('unknown', 1), OK, at('passing', 2), RISEN],
+  ['stays unknown after the first failure', NEW_GATE, BAD, at('unknown', -1), null],
+  ['stays unknown after the second failure', at('unknown', -1), BAD, at('unknown', -2), null],
+  ['goes from unknown to failing after the third failure', at('unknown', -2), BAD, at('failing', -3), FALLEN],
+  ['stays unknown and resets the streak on a failure after a success', at('unknown', 1), BAD, at('unknown', -1), null],
+  [
+    'stays unknown and resets the streak on a success after two failures',
+    at('unknown', -2),
+    OK,
+    at('unknown', 1),
+    null,
+  ],
+  ['stays passing after another success', at('passing', 2), OK, at('passing', 2), null],
+  ['stays passing after the first failure', at('passing', 2), BAD, at('passing', -1), null],
+  ['stays passing after the second failure', at('passing', -1), BAD, at('passing', -2), null],
+  ['goes from passing to failing after the third failure', at('passing', -2), BAD, at('failing', -3), FALLEN],
+  [
+    'stays passing and resets the streak on a success after two failures',
+    at('passing', -2),
+    OK,
+    at('passing', 1),
+    null,
+  ],
+  [
+    'reports no change when a passing check reaches the success threshold again',
+    at('passing', 1),
+    OK,
+    at('passing', 2),
+    null,
+  ],
+  ['stays failing after another failure', at('failing', -3), BAD, at('failing', -3), null],
+  ['stays failing after the first success', at('failing', -3), OK, at('failing', 1), null],
+  ['goes from failing to passing after the second success', at('failing', 1), OK, at('passing', 2), RISEN],
+  ['stays failing and resets the streak on a failure after a success', at('failing', 1), BAD, at('failing', -1), null],
+  [
+    'reports no change when a failing check reaches the failure threshold again',
+    at('failing', -2),
+    BAD,
+    at('failing', -3),
+    null,
+  ],
 ]
 for (const [name, before, event, after, why] of STEPS) {
-  test(`gate, ${name}`, () => assert.deepEqual(step(before, event), [after, why]))
+  test(`health check state machine ${name}`, () => assert.deepEqual(step(before, event), [after, why]))
 }
 
-test('one that is good and bad in turn never changes its state, and counts no further than it has to', () => {
+test('health check state machine keeps its status under alternating results and caps the streak at the threshold', () => {
   for (const state of ['unknown', 'passing', 'failing'] as const) {
     let session = at(state, 0)
     for (let i = 0; i < 1000; i++) {

@@ -1,22 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The state of a health gate: two good probes in a row pass it, three bad ones fail it. */
+/**
+ * State machine of a health check: two consecutive successful probes make it pass, and three consecutive failed probes
+ * make it fail.
+ */
 
-/** Good probes in a row until a gate passes. A single one may come from a server that starts and fails again. */
+/**
+ * Number of consecutive successful probes after which a health check passes. A single success may come from a server in
+ * a crash loop.
+ */
 export const RISE = 2
-/** Bad probes in a row until a gate fails: 6 s after a failure, at one every 2 s. One lost probe is harmless. */
+/**
+ * Number of consecutive failed probes after which a health check fails. At one probe every 2 s this takes 6 s, and a
+ * single lost probe has no effect.
+ */
 export const FALL = 3
 
-/** `unknown`: too few probes so far. */
+/** Status of a health check. It is `unknown` until either threshold has been reached. */
 export type ProbeState = 'unknown' | 'passing' | 'failing'
 
-/** `inRow`: how many probes in a row had the last result, up to the limit; negative for bad ones. */
+/**
+ * Status of a health check, and the number of consecutive probes with the same result. That number is capped at the
+ * threshold and negative for failures.
+ */
 export type GateSession = Readonly<{ state: ProbeState; inRow: number }>
 
 export type ProbeResult = Readonly<{ ok: true }> | Readonly<{ ok: false; reason: string }>
 
 export const NEW_GATE: GateSession = { state: 'unknown', inRow: 0 }
 
-/** The session after a probe, and why its state has changed; null: it has not. */
+/**
+ * Applies a probe result to the state of a health check. Returns the new state and the reason for a status change, or
+ * null if the status is unchanged.
+ */
 export function step({ state, inRow }: GateSession, result: ProbeResult): [GateSession, why: string | null] {
   const next = result.ok ? Math.min(Math.max(inRow, 0) + 1, RISE) : Math.max(Math.min(inRow, 0) - 1, -FALL)
   if (next === RISE && state !== 'passing') return [{ state: 'passing', inRow: next }, `${RISE} good answers in a row`]

@@ -19,7 +19,10 @@ const HEALTHZ: WantedGate = { port: 8080, path: '/healthz', askers: ['a'] }
 const many = (count: number): WantedGate[] =>
   Array.from({ length: count }, (_, i) => ({ port: 10_000 + i, path: '/', askers: ['a'] }))
 
-/** `answers` decides by the gate and the number of its earlier probes. A promise that it does not settle hangs. */
+/**
+ * Creates a scheduler whose probes are resolved by the given function, from the target and its number of earlier
+ * probes. A promise that never settles simulates a hung probe.
+ */
 function setUp(answers: (gate: ProbeTarget, before: number) => ProbeResult | Promise<ProbeResult>) {
   const clock = new SimClock()
   const asked: { port: number; atMs: number }[] = []
@@ -50,7 +53,7 @@ const after = (delayMs: number, clock: SimClock, result: ProbeResult) =>
   new Promise<ProbeResult>((resolve) => void clock.after(delayMs, () => resolve(result)))
 const hang = () => new Promise<ProbeResult>(() => undefined)
 
-test('rises after two good probes, falls after three bad ones, rises again; nothing is said in between', async () => {
+test('HealthCheckScheduler reports passing after two successes and failing after three failures, and nothing in between', async () => {
   const answers = [OK, OK, OK, BAD, BAD, OK, BAD, BAD, BAD, BAD, OK, OK]
   const { clock, changes, gates } = setUp((_gate, before) => answers[before] ?? OK)
   gates.set([GATE])
@@ -64,14 +67,14 @@ test('rises after two good probes, falls after three bad ones, rises again; noth
   assert.equal(gates.stateOf(GATE), 'passing')
 })
 
-test('one that never answers fails, and so does one that fell', async () => {
+test('HealthCheckScheduler fails both a check that never succeeds and one that stops succeeding', async () => {
   const { clock, gates } = setUp((gate, before) => (gate.path === '/' && before < 2 ? OK : BAD))
   gates.set([GATE, HEALTHZ])
   await clock.advance(6 * INTERVAL_MS)
   assert.deepEqual([gates.stateOf(GATE), gates.stateOf(HEALTHZ)], ['failing', 'failing'])
 })
 
-test('equal gates are probed once, others of the same port on their own', async () => {
+test('HealthCheckScheduler deduplicates identical checks and probes different paths on one port separately', async () => {
   const { clock, asked, gates } = setUp(() => OK)
   gates.set([GATE, { ...GATE }, HEALTHZ])
   await clock.advance(INTERVAL_MS - 1)
@@ -81,7 +84,7 @@ test('equal gates are probed once, others of the same port on their own', async 
   )
 })
 
-test('a gate that stays wanted goes on as before; one that was left out starts anew', async () => {
+test('HealthCheckScheduler.set keeps the status of an existing check and resets one that was removed and re-added', async () => {
   const { clock, asked, changes, gates } = setUp(() => OK)
   gates.set([GATE, HEALTHZ])
   await clock.advance(INTERVAL_MS + 500)
@@ -95,7 +98,7 @@ test('a gate that stays wanted goes on as before; one that was left out starts a
   assert.equal(asked.length, 2)
 })
 
-test('two hundred gates are spread over the interval, and each keeps its moment', async () => {
+test('HealthCheckScheduler spreads 200 checks over the interval and keeps the phase of each', async () => {
   const { clock, asked, gates } = setUp(() => OK)
   await clock.advance(777)
   gates.set(many(200))
@@ -110,7 +113,7 @@ test('two hundred gates are spread over the interval, and each keeps its moment'
   }
 })
 
-test('a probe that hangs counts as bad and delays no other', async () => {
+test('HealthCheckScheduler treats a hung probe as failed without delaying other probes', async () => {
   const { clock, asked, changes, gates } = setUp((gate) => (gate.port < 10_020 ? hang() : OK))
   gates.set(many(40))
   await clock.advance(4 * INTERVAL_MS)
@@ -121,12 +124,12 @@ test('a probe that hangs counts as bad and delays no other', async () => {
   assert.equal(changes.filter((line) => line.includes('passing')).length, 20)
 })
 
-test('no more than fifty at once; the rest waits for its turn, and everybody has one', async () => {
+test('HealthCheckScheduler runs at most 50 probes per tenant concurrently and serves waiting checks fairly', async () => {
   const world: ReturnType<typeof setUp> = setUp(() => after(1000, world.clock, BAD))
   world.gates.set(many(300))
   await world.clock.advance(20_000)
   assert.equal(world.mostAtOnce(), MOST_AT_ONCE)
-  assert.ok(world.asked.length > 900, `${world.asked.length}: the places are not used`)
+  assert.ok(world.asked.length > 900, `only ${world.asked.length} probes were sent: the probe slots are underused`)
   const counts = new Map<number, number>()
   for (const { port } of world.asked) counts.set(port, (counts.get(port) ?? 0) + 1)
   assert.equal(counts.size, 300)
@@ -134,7 +137,7 @@ test('no more than fifty at once; the rest waits for its turn, and everybody has
   assert.ok(many(300).every((gate) => world.gates.stateOf(gate) === 'failing'))
 })
 
-test('after close nobody is probed or told, also not of what was under way', async () => {
+test('HealthCheckScheduler.close stops all probes and ignores the results of running ones', async () => {
   const world: ReturnType<typeof setUp> = setUp(() => after(100, world.clock, OK))
   world.gates.set(many(120))
   await world.clock.advance(INTERVAL_MS + 50)
@@ -146,7 +149,7 @@ test('after close nobody is probed or told, also not of what was under way', asy
   assert.equal(world.clock.waiting, 0)
 })
 
-test('whoever is told may change what is wanted', async () => {
+test('HealthCheckScheduler allows the onChange callback to replace the set of checks', async () => {
   const clock = new SimClock()
   const changes: string[] = []
   let asked = 0
@@ -168,7 +171,7 @@ test('whoever is told may change what is wanted', async () => {
   assert.equal(clock.waiting, 0)
 })
 
-test('those that are gone leave their moments: a gate alone is probed at once', async () => {
+test('HealthCheckScheduler frees the phases of removed checks, so that a single check is probed immediately', async () => {
   const { clock, asked, gates } = setUp(() => OK)
   gates.set(many(50))
   gates.set([GATE])
@@ -177,21 +180,21 @@ test('those that are gone leave their moments: a gate alone is probed at once', 
 })
 
 const TAKEN: [string, number, number[], number[]][] = [
-  ['the first at once', 0, [], [0]],
-  ['the next moment, not the one that has passed', 30, [], [40]],
-  ['round the end of the interval', 1990, [], [0]],
-  ['those of one moment one after another', 50, [60, 80], [100]],
-  ['around, where all that follows is taken', 1950, [1960, 1980], [0]],
+  ['assigns the current phase to the first event', 0, [], [0]],
+  ['assigns the next phase rather than one that has passed', 30, [], [40]],
+  ['wraps around at the end of the interval', 1990, [], [0]],
+  ['assigns consecutive phases to events added at the same time', 50, [60, 80], [100]],
+  ['wraps around if all later phases are in use', 1950, [1960, 1980], [0]],
 ]
 for (const [name, phaseMs, before, expected] of TAKEN) {
-  test(`spread: ${name}`, () => {
+  test(`PhaseAllocator ${name}`, () => {
     const spread = new Spread({ intervalMs: 2000, moments: 100 })
     for (const atMs of before) assert.equal(spread.take(atMs), atMs)
     assert.deepEqual([spread.take(phaseMs)], expected)
   })
 }
 
-test('spread: two hundred share the moments evenly, and what is given back is taken first', () => {
+test('PhaseAllocator distributes 200 events evenly and reuses a released phase first', () => {
   const spread = new Spread({ intervalMs: 2000, moments: 100 })
   const counts = new Map<number, number>()
   for (let i = 0; i < 200; i++) {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Probes the health gates on this node, each one every INTERVAL_MS. The probes are spread over that time, so that two
- * hundred gates cause no burst. Each asker has MOST_AT_ONCE places for probes. A probe that hangs keeps a place, but
- * delays no others while places are free. Without a free place, further probes of the same asker wait, at most one per
- * gate.
+ * Schedules this node's health checks, each of which is probed every 2 s. Probes are spread over the interval, so that
+ * two hundred checks cause no burst. Each tenant (namespace) has a fixed number of concurrent probe slots. A hung probe
+ * occupies a slot but delays no other probe while slots are free. If none is free, the tenant's further probes wait, at
+ * most one per check.
  */
 import type { Clock, Timer } from '../lib/clock.ts'
 import { supervise } from '../lib/supervise.ts'
@@ -11,26 +11,32 @@ import { type GateSession, NEW_GATE, type ProbeResult, type ProbeState, step } f
 
 export type { ProbeResult, ProbeState } from './fsm.ts'
 
-/** `GET http://<address of the node>:<port><path>` */
+/** Target of a health check, which is probed with `GET http://<node address>:<port><path>`. */
 export type ProbeTarget = Readonly<{ port: number; path: string }>
 
-/** `askers`: the names of all that want the gate probed. */
+/** A health check to run, with the names of all tenants (namespaces) that request it. */
 export type WantedGate = ProbeTarget & Readonly<{ askers: readonly string[] }>
 
 export type GatesOptions = Readonly<{
-  /** Sends one probe. It does not reject, and ends within a second. One that does not end counts as failed. */
+  /**
+   * Sends one probe. It must not reject and should finish within a second. A probe that does not finish is treated as
+   * failed.
+   */
   probe(gate: ProbeTarget): Promise<ProbeResult>
   clock: Clock
-  /** The state has changed. `why` is a sentence without its full stop. */
+  /** Called when the status of a health check changes. The reason is a message without a trailing period. */
   onChange(gate: ProbeTarget, state: ProbeState, why: string): void
 }>
 
-/** A shorter interval detects failures sooner, with more probes. After FALL times this, 6 s, a gate fails. */
+/**
+ * Interval between the probes of one health check. A shorter interval would detect failures sooner at the cost of more
+ * probes. A check fails after three intervals (6 s).
+ */
 export const INTERVAL_MS = 2000
-/** For each asker. */
+/** Maximum number of concurrent health probes per tenant (namespace). */
 export const MOST_AT_ONCE = 50
 const MOMENTS = 100
-/** No probe can take this long: it counts as failed, and another one takes its place. */
+/** Time after which a probe is considered hung. It is then treated as failed and its slot is reused. */
 const HANGS_MS = 1500
 
 type Probed = {
@@ -38,11 +44,14 @@ type Probed = {
   readonly atMs: number
   session: GateSession
   timer: Timer | null
-  /** Null: no probe is running or waiting. */
+  /** The running or waiting probe, or null if there is none. */
   turn: Turn | null
 }
 
-/** `begun` null: the probe waits for a place. `asker`: whose place it has. */
+/**
+ * One probe of a health check. `begun` is null while it waits for a slot, and afterwards names the tenant whose slot it
+ * uses.
+ */
 type Turn = { begun: Readonly<{ sinceMs: number; asker: string }> | null }
 
 export class Gates {
@@ -51,7 +60,7 @@ export class Gates {
   readonly #spread = new Spread({ intervalMs: INTERVAL_MS, moments: MOMENTS })
   readonly #probed = new Map<string, Probed>()
   readonly #waiting = new Set<Probed>()
-  /** The number of taken places, by asker. */
+  /** Number of probe slots in use, by tenant. */
   readonly #taken = new Map<string, number>()
 
   constructor(options: GatesOptions) {
@@ -59,7 +68,7 @@ export class Gates {
     this.#startMs = options.clock.monotonicMs()
   }
 
-  /** Sets all wanted gates. New ones start as unknown; the state of removed ones is dropped. */
+  /** Replaces the set of health checks. New checks start as `unknown`, and the state of removed checks is discarded. */
   set(gates: readonly WantedGate[]): void {
     const wanted = new Map(gates.map((gate) => [keyOf(gate), gate]))
     for (const [key, probed] of this.#probed) if (!wanted.has(key)) this.#drop(key, probed)
@@ -71,12 +80,12 @@ export class Gates {
     this.#fillPlaces()
   }
 
-  /** `unknown` also for a gate that is not wanted. */
+  /** Returns the status of a health check, or `unknown` if it is not scheduled. */
   stateOf(gate: ProbeTarget): ProbeState {
     return this.#probed.get(keyOf(gate))?.session.state ?? 'unknown'
   }
 
-  /** Ends all probes. The results of running ones are ignored. */
+  /** Stops all health checks. The results of running probes are ignored. */
   close(): void {
     for (const [key, probed] of this.#probed) this.#drop(key, probed)
   }
@@ -105,12 +114,12 @@ export class Gates {
   }
 
   #due(probed: Probed): void {
-    // At the gate's own moment in the interval, however late or early this timer was.
+    // Re-arm for the check's own phase in the interval, regardless of how late or early this timer fired.
     const untilMs = (probed.atMs - this.#phaseMs() + INTERVAL_MS) % INTERVAL_MS
     this.#arm(probed, untilMs < INTERVAL_MS / 2 ? untilMs + INTERVAL_MS : untilMs)
     if (probed.turn && !this.#hangs(probed.turn)) return
     if (probed.turn) this.#finish(probed, { ok: false, reason: `the probe said nothing for ${HANGS_MS} ms` })
-    // `onChange` may have removed the gate.
+    // `onChange` may have removed the health check.
     if (this.#probed.get(keyOf(probed.gate)) === probed) {
       probed.turn = { begun: null }
       this.#waiting.add(probed)
@@ -122,7 +131,7 @@ export class Gates {
     return begun !== null && this.#options.clock.monotonicMs() - begun.sinceMs >= HANGS_MS
   }
 
-  /** Starts waiting probes, in the order in which they began to wait. */
+  /** Starts waiting probes in first-in, first-out order, as far as their tenants have free slots. */
   #fillPlaces(): void {
     for (const probed of this.#waiting) {
       const asker = probed.gate.askers.find((each) => this.#takenBy(each) < MOST_AT_ONCE)
@@ -169,10 +178,10 @@ function keyOf({ port, path }: ProbeTarget): string {
   return `${port}${path}`
 }
 
-/** Gives each of many recurring events its own moment in the interval, so that they do not all come at once. */
+/** Assigns periodic events evenly to phases within their interval, so that they do not all fire at once. */
 export class Spread {
   readonly #stepMs: number
-  /** The number of events at each moment. */
+  /** Number of events assigned to each phase. */
   readonly #taken: number[]
 
   constructor({ intervalMs, moments }: Readonly<{ intervalMs: number; moments: number }>) {
@@ -180,7 +189,10 @@ export class Spread {
     this.#taken = Array.from({ length: moments }, () => 0)
   }
 
-  /** Returns the moment in milliseconds within the interval: of the least used ones, the next after `phaseMs`. */
+  /**
+   * Allocates the first least-used phase at or after `phaseMs`, and returns its offset within the interval in
+   * milliseconds.
+   */
   take(phaseMs: number): number {
     const count = this.#taken.length
     const fewest = Math.min(...this.#taken)
@@ -190,7 +202,7 @@ export class Spread {
     return moment * this.#stepMs
   }
 
-  /** Releases a moment that `take` returned. */
+  /** Releases a phase that was allocated earlier. */
   release(atMs: number): void {
     const moment = Math.round(atMs / this.#stepMs)
     this.#taken[moment] = (this.#taken[moment] ?? 0) - 1

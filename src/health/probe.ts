@@ -1,36 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Probes a server by HTTP, HTTPS or TCP. A plain socket does it, because `node:http` takes twice the processor time. */
+/** Health probes over HTTP, HTTPS or TCP. They use plain sockets, because `node:http` needs twice the CPU time. */
 import { connect, isIP, isIPv6, type Socket } from 'node:net'
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls'
 import type { ProbeResult, ProbeTarget } from './gates.ts'
 
 export type HttpProbeOptions = Readonly<{
-  /** The node's own IP address; null: not known yet. */
+  /** Returns this node's IP address, or null if it is not known yet. */
   address(): string | null
 }>
 
 export type ProbedServer = Readonly<{
-  /** An IP address. */
+  /** IP address of the server. Host names are not resolved. */
   host: string
   port: number
-  /** Of the HTTP request; null: none is sent, and a connection that the server accepts is good. */
+  /**
+   * Path of the HTTP request. If null, no request is sent and the probe succeeds when the server accepts the
+   * connection.
+   */
   path: string | null
-  /** For the field `Host` of the request, and for SNI. Without it, the request names the address and the port. */
+  /** Name for the `Host` header and for SNI. By default, the `Host` header contains the address and port. */
   serverName?: string | null
-  /** The request is sent by TLS. */
+  /** Whether to send the request over TLS. */
   isHttps?: boolean
-  /** From the dial to the end of the answer. */
+  /** Timeout from the start of the connection attempt to the end of the response. */
   timeoutMs: number
 }>
 
-/** The limit for a probe of a gate. */
+/** Timeout of one health check probe in milliseconds. */
 export const TIMEOUT_MS = 1000
-/** More of an answer is not read. */
+/** Maximum number of response bytes that a health probe reads. */
 export const MOST_ANSWER_BYTES = 64 * 1024
-/** All probes read into it: an answer is looked at when it arrives, and not kept. */
+/** Read buffer shared by all probes. Response data is parsed on arrival and not retained. */
 const ARRIVED = Buffer.alloc(16 * 1024)
 
-/** Probes gates at the node's own address. The promise never rejects. */
+/**
+ * Returns a function that probes a health check target on this node's address. The function's promise never rejects.
+ */
 export function openHttpProbe({ address }: HttpProbeOptions): (gate: ProbeTarget) => Promise<ProbeResult> {
   return async ({ port, path }) => {
     const host = address()
@@ -41,15 +46,17 @@ export function openHttpProbe({ address }: HttpProbeOptions): (gate: ProbeTarget
 }
 
 /**
- * Sends one request on a connection of its own. The probe succeeds only if the head of an answer with status 200 arrives
- * in time. The body does not count; it is read up to MOST_ANSWER_BYTES so that the server can finish. Everything else
- * fails: another status (redirects are not followed; kube-proxy sends 503 without local endpoints), no answer, no HTTP,
- * no connection. `onEnd` gets the reason in words, or '' for a success, when the connection is closed. `isSilent`: nobody
- * accepted or refused the connection. A probe never keeps the process alive.
+ * Probes a server with one request on a new connection. The probe succeeds only if the headers of a response with
+ * status 200 arrive in time. The body is ignored, but is read up to a limit so that the server can finish. Anything
+ * else fails: another status (redirects are not followed; kube-proxy sends 503 without local endpoints), no response, a
+ * non-HTTP response, or no connection.
+ *
+ * When the connection has closed, `onEnd` receives the failure message, or '' on success, and whether the host neither
+ * accepted nor refused the connection. A probe never keeps the process alive.
  */
 export function probe(server: ProbedServer, onEnd: (why: string, isSilent: boolean) => void): void {
   const { host, path, timeoutMs } = server
-  // No name server is asked: a name is no address.
+  // Reject host names, so that a probe never triggers a DNS lookup.
   if (isIP(host) === 0) return onEnd(`'${host}' is no IP address`, false)
   let why: string | null = null
   const finish = (reason: string): void => {
@@ -73,7 +80,7 @@ export function probe(server: ProbedServer, onEnd: (why: string, isSilent: boole
     if (path === null) finish('')
     else socket.write(requestFor(server, path), 'latin1')
   })
-  // After the head, errors say nothing about the health of the server.
+  // Errors that occur after the response headers do not affect the result.
   socket.on('error', (error) => (why ??= reasonFor(error)))
   socket.on('close', () => {
     clearTimeout(timer)
@@ -81,31 +88,31 @@ export function probe(server: ProbedServer, onEnd: (why: string, isSilent: boole
   })
 }
 
-/** One for all probes, and without authorities. */
+/** TLS context shared by all probes. It contains no certificate authorities. */
 let tlsContext: SecureContext | undefined
 
 /**
- * Any certificate is good, as for the probes of a kubelet. A probe sends no secret, and a certificate that expires in all
- * clusters at once is no reason to move traffic.
+ * Connects to the server without verifying its certificate, as kubelet probes do. A probe sends no secrets, and a
+ * certificate that expires in all clusters at once is no reason to move traffic.
  */
 function dial({ host, port, serverName, isHttps }: ProbedServer, read: (length: number) => boolean): Socket {
   const options = { host, port, onread: { buffer: ARRIVED, callback: read } }
   if (!isHttps) return connect(options)
   tlsContext ??= createSecureContext({ ca: [] })
-  // SNI has no addresses (RFC 6066, section 3).
+  // SNI does not allow IP addresses (RFC 6066 §3).
   const servername = serverName && isIP(serverName) === 0 ? serverName : ''
   return connectTls({ ...options, servername, secureContext: tlsContext, rejectUnauthorized: false })
 }
 
 function requestFor({ host, port, serverName }: ProbedServer, path: string): string {
   const place = serverName ?? `${isIPv6(host) ? `[${host}]` : host}:${port}`
-  // A line break would end the line, and begin a field.
+  // Escape the path, because a line break would end the request line and inject a header.
   const target = path.replaceAll(/[^!-~]+/g, (text) => encodeURIComponent(text.toWellFormed()))
   return `GET ${target} HTTP/1.1\r\nHost: ${place}\r\nUser-Agent: metallb\r\nConnection: close\r\n\r\n`
 }
 
 const HEAD_ERRORS = { notHttp: 'the answer is not HTTP', tooLarge: 'the head of the answer is too large' }
-/** The reason where a host refuses the connection. */
+/** Failure message of a health probe whose connection was refused. */
 export const REFUSED = 'nobody listens there'
 const CLOSED = 'the connection was closed without an answer'
 const REASONS: Readonly<Record<string, string>> = {
@@ -115,7 +122,7 @@ const REASONS: Readonly<Record<string, string>> = {
 }
 
 const NO_TLS = 'the answer is not TLS'
-/** By the words of OpenSSL. */
+/** Failure messages by OpenSSL reason string. */
 const TLS_REASONS: Readonly<Record<string, string>> = {
   'wrong version number': NO_TLS,
   'packet length too long': NO_TLS,
@@ -125,38 +132,42 @@ const TLS_REASONS: Readonly<Record<string, string>> = {
 function reasonFor(error: Error): string {
   const code: unknown = Reflect.get(error, 'code')
   if (typeof code !== 'string') return error.message
-  // An error of TLS that a write meets has the code EPROTO, and its reason only in the message.
+  // A TLS error during a write has the code EPROTO, and its reason appears only in the message.
   const [, tlsReason] = /:SSL routines:[^:]*:([^:]+)/.exec(error.message) ?? []
   if (tlsReason !== undefined) return TLS_REASONS[tlsReason] ?? `TLS fails: ${tlsReason}`
   return REASONS[code] ?? `the kernel says ${code}`
 }
 
-/** For all heads of an answer together. */
+/** Maximum total size of all response headers in bytes, including those of interim responses. */
 const MOST_BYTES = 16 * 1024
 const PROTOCOL = 'HTTP/1.'
 const STATUS = /^HTTP\/1\.\d (\d{3})[ \r\n]$/
 const STATUS_CHARACTERS = 'HTTP/1.1 200 '.length
 const [CR, LF] = [13, 10]
-/** It follows after answers with other 1xx statuses (RFC 9110 §15.2). */
+/** The only 1xx status that is final. All others are followed by another response (RFC 9110 §15.2). */
 const SWITCHING_PROTOCOLS = 101
 
 export type HeadError = 'notHttp' | 'tooLarge'
 
 /**
- * Reads the head of an HTTP answer (RFC 9112 §4) as far as a probe needs it: the status, and where the head ends.
+ * Incrementally parses an HTTP response (RFC 9112 §4) as far as a health probe needs it: the status code and the end of
+ * the headers.
  *
  *     HTTP/1.1 200 OK CRLF
  *     field: value CRLF      any number
  *     CRLF
  *
- * Whatever a server sends, this keeps a few characters, and looks at each byte once.
+ * Regardless of the input, it stores only a few characters and examines each byte once.
  */
 export class AnswerHead {
   #start = ''
   #bytes = 0
   #lineBytes = 0
 
-  /** Takes the next bytes. Returns the status when its head is complete, or what is wrong; null: more has to come. */
+  /**
+   * Consumes a chunk. Returns the final status code once the headers are complete, an error code for invalid input, or
+   * null if more bytes are needed.
+   */
   read(bytes: Uint8Array): number | HeadError | null {
     for (const byte of bytes) {
       if (++this.#bytes > MOST_BYTES) return 'tooLarge'

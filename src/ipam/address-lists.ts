@@ -1,22 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A list of addresses for each Service, which can be searched by address, too. Addresses are canonical text. */
+/**
+ * Implements a bidirectional index between Services and their IP addresses. Addresses are strings in canonical form.
+ */
 import { formatIp, parseIp } from '../lib/ip.ts'
 
-/** `added`: addresses that no Service had before; `removed`: those that no Service has any more. */
+/**
+ * Effect of an index update: `added` lists addresses that no Service had before, and `removed` those that no Service
+ * has any more.
+ */
 type ListChange = Readonly<{ added: readonly string[]; removed: readonly string[] }>
 
 const NO_CHANGE: ListChange = { added: [], removed: [] }
 
+/** Maps each Service key to a list of addresses, and each address back to the Services that have it. */
 export class AddressLists {
   readonly #byService = new Map<string, readonly string[]>()
   readonly #byAddress = new Map<string, Set<string>>()
 
-  /** All addresses, each once. */
+  /** Returns all indexed addresses without duplicates. */
   addresses(): Iterable<string> {
     return this.#byAddress.keys()
   }
 
-  /** The Service that has had the address for the longest time, apart from `except`. */
+  /** Returns the key of the Service that has had the address longest, ignoring the Service `except`. */
   first(address: string, except: string): string | undefined {
     return this.#byAddress
       .get(address)
@@ -24,12 +30,12 @@ export class AddressLists {
       .find((service) => service !== except)
   }
 
-  /** All Services that have the address. */
+  /** Returns the keys of all Services that have the address. */
   all(address: string): readonly string[] {
     return [...(this.#byAddress.get(address) ?? [])]
   }
 
-  /** The list of a Service. */
+  /** Returns the addresses of a Service, or an empty list if the Service is not indexed. */
   get(service: string): readonly string[] {
     return this.#byService.get(service) ?? []
   }
@@ -38,7 +44,7 @@ export class AddressLists {
     return this.#byAddress.get(address)?.has(service) ?? false
   }
 
-  /** Replaces the list of a Service. */
+  /** Replaces the addresses of a Service. Returns the addresses that entered or left the index as a result. */
   set(service: string, addresses: readonly string[]): ListChange {
     const before = this.#byService.get(service) ?? []
     if (before.length + addresses.length === 0) return NO_CHANGE
@@ -56,12 +62,14 @@ export class AddressLists {
   }
 }
 
-/** The valid addresses among these texts, in canonical form and each once. */
+/** Returns the valid IP addresses among `texts`, in canonical form and without duplicates. */
 export function addressesIn(texts: readonly string[]): readonly string[] {
   return [...new Set(texts.flatMap((text) => parseIp(text) ?? []).map(formatIp))]
 }
 
-/** The same for the addresses in the status of a Service. */
+/**
+ * Returns the valid IP addresses in a Service's status.loadBalancer.ingress, in canonical form and without duplicates.
+ */
 export function addressesOf({
   ingress,
 }: Readonly<{ ingress: readonly Readonly<{ ip: string }>[] }>): readonly string[] {

@@ -21,20 +21,24 @@ import {
 } from './refusal.ts'
 import type { Request } from './request-types.ts'
 
-/** Addresses that a Service may claim now, or why it may not. */
+/** Result of an address search: a candidate allocation that the Service may claim now, or the allocation error. */
 export type Found =
   | Readonly<{ ok: true; bid: Bid }>
-  /** `waitsFor`: pools where freed room could resolve the refusal. */
+  /** `waitsFor` names the pools in which freed capacity could resolve the error. */
   | Readonly<{ ok: false; refusal: Refusal; waitsFor: readonly string[] }>
 
-/** A refusal. `waitsFor` is empty if no freed room could resolve it. */
+/**
+ * Returns a failed `Found` for an allocation error. `waitsFor` names the pools in which freed capacity could resolve
+ * the error, if any.
+ */
 export function no(refusal: Refusal, waitsFor: readonly string[] = []): Found & { ok: false } {
   return { ok: false, refusal, waitsFor }
 }
 
 /**
- * Whether the configuration allows the Service exactly these addresses: all in one pool that is for the Service.
- * autoAssign does not matter here.
+ * Checks that the configuration allows the Service to use exactly these addresses: all must be in one pool whose
+ * serviceAllocation matches the Service. The pool's autoAssign is ignored. Returns the candidate allocation or the
+ * error.
  */
 export function place(ledger: Ledger, { service, terms }: Request, ips: readonly Ip[]): Found {
   const pools = ips.map((ip) => ledger.poolAt(ip))
@@ -54,9 +58,12 @@ export function place(ledger: Ledger, { service, terms }: Request, ips: readonly
 }
 
 /**
- * Whether the other users of these addresses share them with the Service. `bid` comes from `place`. An address from another program
- * is shared with nobody, but is not taken from a Service that has it: or else a tenant's Gateway could drive others out. Nor
- * does it keep the owner from a reserved or retained address.
+ * Checks that a candidate allocation from `place` does not conflict with other users of its addresses, with
+ * reservations or with retained addresses.
+ *
+ * An address that another controller wrote into a Service status is never shared. It is not revoked from a Service that
+ * already has it, because a tenant's Gateway could otherwise evict other Services. It also does not block the owner of
+ * a reserved or retained address.
  */
 export function admit(ledger: Ledger, request: Request, bid: Bid): Found {
   const { service, reservation } = request
@@ -78,7 +85,10 @@ export function admit(ledger: Ledger, request: Request, bid: Bid): Found {
   return no({ code: 'addressInUse', message }, [bid.pool])
 }
 
-/** Whether the Service can have exactly the addresses that it asks for. They must match its families and its pool, too. */
+/**
+ * Returns a candidate allocation of exactly the requested addresses, or the error that prevents it. The addresses must
+ * also match the Service's IP families and its requested pool.
+ */
 export function allocateExactly(ledger: Ledger, request: Request, ips: readonly Ip[]): Found {
   const { pool, stack } = request
   if (stack !== null && stackOf(ips.map(({ family }) => family)) !== stack) return no(familyMismatch(ips, stack))

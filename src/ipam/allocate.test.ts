@@ -31,39 +31,51 @@ const shared = (key: string) => asks({ 'allow-shared-ip': key })
 
 const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: string[]][] = [
   ['the first address of the only pool', { pools: [four] }, {}, 'four', '198.51.100.0'],
-  ['the next free one', { pools: [four], others: [service('a')] }, {}, 'four', '198.51.100.1'],
   [
-    'the first free one in a gap',
+    'the next free address when the first is in use',
+    { pools: [four], others: [service('a')] },
+    {},
+    'four',
+    '198.51.100.1',
+  ],
+  [
+    'the first free address in a gap between allocations',
     { pools: [pool('a', '192.0.2.0/24')], others: [service('a'), inside('b', '192.0.2.2')] },
     {},
     'a',
     '192.0.2.1',
   ],
-  ['no .0 where it is avoided', { pools: [pool('a', '192.0.2.0/24', { avoidBuggyIps: true })] }, {}, 'a', '192.0.2.1'],
-  ['pools by name', { pools: [pool('b', '192.0.2.0/24'), pool('a', '192.0.3.0/24')] }, {}, 'a', '192.0.3.0'],
   [
-    'the next pool when the first is full',
+    '.1 instead of .0 when avoidBuggyIPs is set',
+    { pools: [pool('a', '192.0.2.0/24', { avoidBuggyIps: true })] },
+    {},
+    'a',
+    '192.0.2.1',
+  ],
+  ['from pools in name order', { pools: [pool('b', '192.0.2.0/24'), pool('a', '192.0.3.0/24')] }, {}, 'a', '192.0.3.0'],
+  [
+    'from the next pool when the first is exhausted',
     { pools: [pool('a', '192.0.3.0/32'), pool('b', '192.0.2.0/24')], others: [service('x')] },
     {},
     'b',
     '192.0.2.0',
   ],
   [
-    'not where autoAssign is off',
+    'from another pool when the first has autoAssign off',
     { pools: [pool('a', '192.0.3.0/24', byName), pool('b', '192.0.2.0/24')] },
     {},
     'b',
     '192.0.2.0',
   ],
   [
-    'where autoAssign is off, by name',
+    'from a pool with autoAssign off that is requested by name',
     { pools: [pool('a', '192.0.3.0/24', byName), four] },
     from('a'),
     'a',
     '192.0.3.0',
   ],
   [
-    'where autoAssign is off, by address',
+    'a requested address from a pool with autoAssign off',
     { pools: [pool('a', '192.0.3.0/24', byName), four] },
     ip('192.0.3.9'),
     'a',
@@ -71,28 +83,28 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
   ],
   // Pinned pools
   [
-    'a pool pinned to the namespace first',
+    "from a pool pinned to the Service's namespace first",
     { pools: [pool('a', '192.0.2.0/24'), pool('z', '192.0.3.0/24', pinned({ namespaces: ['default'] }))] },
     {},
     'z',
     '192.0.3.0',
   ],
   [
-    'a pool pinned to a label first',
+    'from a pool pinned to a label of the Service first',
     { pools: [pool('a', '192.0.2.0/24'), pool('z', '192.0.3.0/24', pinned({ selectors: [label('tier', 'web')] }))] },
     { labels: { tier: 'web' } },
     'z',
     '192.0.3.0',
   ],
   [
-    'not a pool pinned to another namespace',
+    'from an unpinned pool when the other is pinned to another namespace',
     { pools: [pool('a', '192.0.2.0/24', pinned({ namespaces: ['prod'] })), pool('z', '192.0.3.0/24')] },
     {},
     'z',
     '192.0.3.0',
   ],
   [
-    'not a pool pinned by namespace and label when the label lacks',
+    "from an unpinned pool when a pinned pool's namespace matches but its label does not",
     {
       pools: [
         pool('a', '192.0.2.0/24', pinned({ namespaces: ['default'], selectors: [label('tier', 'web')] })),
@@ -104,21 +116,21 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     '192.0.3.0',
   ],
   [
-    'one selector of several is enough',
+    'from a pool when one of several serviceSelectors matches',
     { pools: [pool('z', '192.0.3.0/24', pinned({ selectors: [label('tier', 'db'), label('tier', 'web')] }))] },
     { labels: { tier: 'web' } },
     'z',
     '192.0.3.0',
   ],
   [
-    'a pinned pool with autoAssign off is left alone',
+    'from an unpinned pool when the pinned pool has autoAssign off',
     { pools: [pool('a', '192.0.2.0/24', { ...byName, ...pinned({ namespaces: ['default'] }) }), four] },
     {},
     'four',
     '198.51.100.0',
   ],
   [
-    'priority only pins to everyone',
+    'from a pool whose serviceAllocation has only a priority before an unpinned pool',
     {
       pools: [
         pool('a', '192.0.2.0/24'),
@@ -130,7 +142,7 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     '192.0.3.0',
   ],
   [
-    'the lower priority number first',
+    'from the pool with the lower priority number first',
     {
       pools: [
         pool('a', '192.0.2.0/24', pinned({ priority: 20, namespaces: ['default'] })),
@@ -142,7 +154,7 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     '192.0.3.0',
   ],
   [
-    'no priority comes last',
+    'from a pool with a priority before a pool without one',
     {
       pools: [
         pool('a', '192.0.2.0/24', pinned({ namespaces: ['default'] })),
@@ -154,7 +166,7 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     '192.0.3.0',
   ],
   [
-    'a priority below 0 is none',
+    'from a pool with a positive priority before a pool with a negative one',
     {
       pools: [
         pool('a', '192.0.2.0/24', pinned({ priority: -1, namespaces: ['default'] })),
@@ -166,7 +178,7 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     '192.0.3.0',
   ],
   [
-    'equal priorities by name',
+    'from pools of equal priority in name order',
     {
       pools: [
         pool('b', '192.0.2.0/24', pinned({ priority: 7, namespaces: ['default'] })),
@@ -178,32 +190,39 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     '192.0.3.0',
   ],
   [
-    'a full pinned pool leaves the others',
+    'from an unpinned pool when the pinned pool is exhausted',
     { pools: [four, pool('z', '192.0.3.0/32', pinned({ namespaces: ['default'] }))], others: [service('x')] },
     {},
     'four',
     '198.51.100.0',
   ],
   [
-    'a serviceAllocation that selects nothing, by address',
+    'a requested address from a pool whose serviceAllocation selects nothing',
     { pools: [pool('a', '192.0.2.0/24', pinned({}))] },
     ip('192.0.2.7'),
     'a',
     '192.0.2.7',
   ],
   [
-    'a serviceAllocation that selects nothing, by name',
+    'from a requested pool whose serviceAllocation selects nothing',
     { pools: [pool('a', '192.0.2.0/24', pinned({}))] },
     from('a'),
     'a',
     '192.0.2.0',
   ],
-  // Families
-  ['IPv6 for IPv6', { pools: [both] }, ipv6, 'both', '2001:db8::'],
-  ['the first pool of the family', { pools: [four, six] }, ipv6, 'six', '2001:db8:6::'],
-  ['one of each, IPv4 first', { pools: [both] }, dual, 'both', '192.0.2.0', '2001:db8::'],
+  // IP families
+  ['an IPv6 address to an IPv6 Service', { pools: [both] }, ipv6, 'both', '2001:db8::'],
+  ["from the first pool that has the Service's IP family", { pools: [four, six] }, ipv6, 'six', '2001:db8:6::'],
   [
-    'one of each, IPv4 first, whatever comes first in the spec',
+    'one address of each family to a dual-stack Service, IPv4 first',
+    { pools: [both] },
+    dual,
+    'both',
+    '192.0.2.0',
+    '2001:db8::',
+  ],
+  [
+    'IPv4 first even if spec.ipFamilies lists IPv6 first',
     { pools: [both] },
     { ...dual, ipFamilies: ['ipv6', 'ipv4'] },
     'both',
@@ -211,7 +230,7 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     '2001:db8::',
   ],
   [
-    'RequireDualStack: the first pool with both',
+    'from the first dual-stack pool for RequireDualStack',
     { pools: [pool('a', '198.51.100.0/31'), both, six] },
     requireDual,
     'both',
@@ -219,7 +238,7 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     '2001:db8::',
   ],
   [
-    'PreferDualStack: both from a later pool',
+    'both families from a later pool for PreferDualStack',
     { pools: [pool('a', '198.51.100.0/31'), both] },
     dual,
     'both',
@@ -227,43 +246,49 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     '2001:db8::',
   ],
   [
-    'PreferDualStack: else the primary family',
+    'the primary family for PreferDualStack when no pool has both',
     { pools: [pool('a6', '2001:db8:6::/127'), pool('b4', '198.51.100.0/31')] },
     dual,
     'b4',
     '198.51.100.0',
   ],
   [
-    'PreferDualStack: IPv6 is primary when it comes first',
+    'IPv6 for PreferDualStack when spec.ipFamilies lists it first and no pool has both',
     { pools: [pool('a4', '198.51.100.0/31'), pool('b6', '2001:db8:6::/127')] },
     { ...dual, ipFamilies: ['ipv6', 'ipv4'] },
     'b6',
     '2001:db8:6::',
   ],
-  ['PreferDualStack: else the other family', { pools: [six] }, dual, 'six', '2001:db8:6::'],
   [
-    'PreferDualStack: both families left in one pool, none in IPv4',
+    'the secondary family for PreferDualStack when no pool has the primary one',
+    { pools: [six] },
+    dual,
+    'six',
+    '2001:db8:6::',
+  ],
+  [
+    "only IPv6 for PreferDualStack when the pool's IPv4 addresses are exhausted",
     { pools: [pool('a', '192.0.2.0/32 2001:db8::/64')], others: [service('x')] },
     dual,
     'a',
     '2001:db8::',
   ],
   [
-    'PreferDualStack with one cluster IP is single-stack',
+    'one address for PreferDualStack with one cluster IP',
     { pools: [both] },
     { ipFamilyPolicy: 'PreferDualStack' },
     'both',
     '192.0.2.0',
   ],
   [
-    'a pinned single-stack pool beats an open dual-stack one',
+    'from a pinned single-stack pool before an unpinned dual-stack pool for PreferDualStack',
     { pools: [both, pool('z', '192.0.3.0/24', pinned({ namespaces: ['default'] }))] },
     dual,
     'z',
     '192.0.3.0',
   ],
   [
-    'RequireDualStack looks further than pinned single-stack pools',
+    'from an unpinned dual-stack pool for RequireDualStack when the pinned pool is single-stack',
     { pools: [both, pool('z', '192.0.3.0/24', pinned({ namespaces: ['default'] }))] },
     requireDual,
     'both',
@@ -271,7 +296,7 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     '2001:db8::',
   ],
   [
-    'PreferDualStack from a named single-stack pool',
+    'one address for PreferDualStack from a requested single-stack pool',
     { pools: [four, both] },
     { ...dual, ...from('four') },
     'four',
@@ -280,7 +305,7 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
   // Requested addresses
   ['exactly the requested address', { pools: [four] }, ip('198.51.100.1'), 'four', '198.51.100.1'],
   [
-    'both requested addresses, in their order',
+    'both requested addresses in the requested order',
     { pools: [both] },
     { ...dual, ...ip('2001:db8::1', '192.0.2.1') },
     'both',
@@ -288,7 +313,7 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     '192.0.2.1',
   ],
   [
-    'both for SingleStack with two cluster IPs',
+    'both requested addresses for SingleStack with two cluster IPs',
     { pools: [both] },
     { ...dual, ipFamilyPolicy: 'SingleStack', ...ip('192.0.2.1', '2001:db8::1') },
     'both',
@@ -296,7 +321,7 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     '2001:db8::1',
   ],
   [
-    'the requested address of the requested pool',
+    'the requested address from the requested pool',
     { pools: [four] },
     asks({ loadBalancerIPs: '198.51.100.1', 'address-pool': 'four' }),
     'four',
@@ -304,22 +329,22 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
   ],
   ['spec.loadBalancerIP', { pools: [four] }, { loadBalancerIp: '198.51.100.1' }, 'four', '198.51.100.1'],
   [
-    'another namespace’s address, shared',
+    'an address that a Service in another namespace uses with the same sharing key',
     { pools: [four], others: [service('prod/a', shared('k'))] },
     { ...shared('k'), ...ports('TCP/81') },
     'four',
     '198.51.100.0',
   ],
-  // Sharing without a request
+  // Sharing without a requested address
   [
-    'the first address whose ports are free',
+    "the first shared address on which the Service's ports are free",
     { pools: [pool('a', '192.0.2.0/24')], others: [service('a', shared('k')), service('b', shared('k'))] },
     { ...shared('k'), ...ports('UDP/80') },
     'a',
     '192.0.2.0',
   ],
   [
-    'a free address below a shareable one',
+    'a free address that comes before a shareable one',
     {
       pools: [pool('a', '192.0.2.0/24')],
       others: [
@@ -333,28 +358,28 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
     '192.0.2.0',
   ],
   [
-    'a shareable address where none is free',
+    'a shareable address when no address is free',
     { pools: [pool('a', '192.0.2.0/32')], others: [service('a', shared('k'))] },
     { ...shared('k'), ...ports('TCP/81') },
     'a',
     '192.0.2.0',
   ],
   [
-    'the next address when the port is taken',
+    'the next address when the port is in use on the shared one',
     { pools: [pool('a', '192.0.2.0/31')], others: [service('a', shared('k'))] },
     shared('k'),
     'a',
     '192.0.2.1',
   ],
   [
-    'a fresh address under another key',
+    'a free address when the sharing keys differ',
     { pools: [pool('a', '192.0.2.0/31')], others: [service('a', shared('k'))] },
     { ...shared('m'), ...ports('TCP/81') },
     'a',
     '192.0.2.1',
   ],
   [
-    'both families shared',
+    'shared addresses of both families',
     { pools: [both], others: [service('a', { ...dual, ...shared('k') })] },
     { ...dual, ...shared('k'), ...ports('TCP/81') },
     'both',
@@ -363,7 +388,7 @@ const GIVEN: [name: string, scene: Scene, fields: Fields, pool: string, ...ips: 
   ],
 ]
 for (const [name, scene, fields, from_, ...ips] of GIVEN) {
-  test(`given: ${name}`, () => {
+  test(`findAllocation assigns ${name}`, () => {
     const found = ask(scene, fields)
     assert.ok(found.ok, found.ok ? '' : found.refusal.message)
     assert.deepEqual([found.bid.pool, ...found.bid.ips.map(formatIp)], [from_, ...ips])
@@ -379,7 +404,7 @@ const REFUSED: [
   ...waitsFor: string[],
 ][] = [
   [
-    'a full pool',
+    'an exhausted pool',
     { pools: [pool('a', '192.0.2.0/31')], others: [service('x'), service('y')] },
     {},
     'poolExhausted',
@@ -387,7 +412,7 @@ const REFUSED: [
     'a',
   ],
   [
-    'a full pool by name',
+    'an exhausted pool that is requested by name',
     { pools: [pool('a', '192.0.2.0/32'), four], others: [service('x')] },
     from('a'),
     'poolExhausted',
@@ -395,7 +420,7 @@ const REFUSED: [
     'a',
   ],
   [
-    'several full pools',
+    'several exhausted pools',
     { pools: [pool('a', '192.0.2.0/32'), pool('b', '192.0.3.0/32')], others: [service('x'), service('y')] },
     {},
     'poolExhausted',
@@ -404,7 +429,7 @@ const REFUSED: [
     'b',
   ],
   [
-    'five full pools',
+    'five exhausted pools, of which the message lists three',
     {
       pools: [1, 2, 3, 4, 5].map((i) => pool(`p${i}`, `192.0.2.${i}/32`)),
       others: [1, 2, 3, 4, 5].map((i) => service(`x${i}`)),
@@ -419,7 +444,7 @@ const REFUSED: [
     'p5',
   ],
   [
-    'a pool full in one family',
+    'a pool that is exhausted in one IP family',
     { pools: [pool('a', '192.0.2.0/32 2001:db8::/64')], others: [service('x')] },
     requireDual,
     'poolExhausted',
@@ -427,7 +452,7 @@ const REFUSED: [
     'a',
   ],
   [
-    'only pools of the family are waited for',
+    "an exhausted pool, and waits only for pools of the Service's IP family",
     { pools: [pool('a', '192.0.2.0/32'), six], others: [service('x')] },
     {},
     'poolExhausted',
@@ -435,7 +460,7 @@ const REFUSED: [
     'a',
   ],
   [
-    'PreferDualStack: only what is full is named',
+    'PreferDualStack, and names only the exhausted families',
     { pools: [pool('a', '192.0.2.0/32'), six], others: [service('x'), service('y', ipv6), service('z', ipv6)] },
     dual,
     'poolExhausted',
@@ -444,21 +469,21 @@ const REFUSED: [
     'six',
   ],
   [
-    'no pool of the family',
+    'an IP family that no pool has',
     { pools: [four] },
     ipv6,
     'poolLacksFamily',
     'no available IPs: pool four does not have IPv6 addresses to hand out',
   ],
   [
-    'the named pool lacks the family',
+    "a requested pool without the Service's IP family",
     { pools: [four, six] },
     { ...ipv6, ...from('four') },
     'poolLacksFamily',
     'no available IPs: pool four does not have IPv6 addresses to hand out',
   ],
   [
-    'RequireDualStack over two single-stack pools',
+    'RequireDualStack with only single-stack pools',
     { pools: [four, six] },
     requireDual,
     'poolLacksFamily',
@@ -472,14 +497,14 @@ const REFUSED: [
     'ipFamilyPolicy is SingleStack, but the Service has cluster IPs of both families: make it PreferDualStack',
   ],
   [
-    'autoAssign off everywhere',
+    'autoAssign off in all pools',
     { pools: [pool('a', '192.0.2.0/24', byName), pool('b', '192.0.3.0/24', byName)] },
     {},
     'autoAssignOff',
     'no available IPs: pools a and b have autoAssign off: name the pool in annotation metallb.io/address-pool',
   ],
   [
-    'all pools are for others',
+    'pools that are all pinned to other Services',
     {
       pools: [
         pool('a', '192.0.2.0/24', pinned({ namespaces: ['x'] })),
@@ -491,42 +516,42 @@ const REFUSED: [
     'no available IPs: no pool is for this Service: pool a is pinned to other namespaces than default; pool b is not for this Service: its serviceSelectors want other labels',
   ],
   [
-    'a serviceAllocation that selects nothing',
+    'a pool whose serviceAllocation selects nothing',
     { pools: [pool('a', '192.0.2.0/24', pinned({}))] },
     {},
     'noAvailablePool',
     'no available IPs: no pool is for this Service: pool a has a serviceAllocation that selects nothing',
   ],
   [
-    'an unknown pool',
+    'an unknown pool, and lists the existing pools',
     { pools: [pool('b', '192.0.2.0/24'), pool('a', '192.0.3.0/24')] },
     from('x'),
     'unknownPool',
     'unknown pool "x"; the pools there are: a and b',
   ],
   [
-    'an unknown pool beside one',
+    'an unknown pool, and names the only existing pool',
     { pools: [four] },
     from('x'),
     'unknownPool',
     'unknown pool "x"; the pools there are: four',
   ],
   [
-    'a named pool for another namespace',
+    'a requested pool that is pinned to another namespace',
     { pools: [pool('b', '192.0.2.0/24', pinned({ namespaces: ['x'] }))] },
     from('b'),
     'poolNotForService',
     'pool b not compatible for ip assignment: pool b is pinned to other namespaces than default',
   ],
   [
-    'an address of a pool for another namespace',
+    'a requested address whose pool is pinned to other namespaces',
     { pools: [pool('b', '192.0.2.0/24', pinned({ namespaces: ['x', 'y'] }))] },
     ip('192.0.2.9'),
     'poolNotForService',
     'pool b not compatible for ip assignment: 192.0.2.9 belongs to pool b, which is pinned to other namespaces than default',
   ],
   [
-    'a named pool that wants a label',
+    'a requested pool that requires a label that the Service does not have',
     {
       pools: [
         pool(
@@ -541,7 +566,7 @@ const REFUSED: [
     'pool p not compatible for ip assignment: 10.0.3.110 belongs to pool p, which is not for this Service: it wants label metallb.io/class=internal',
   ],
   [
-    'a pool whose selectors want much',
+    'a requested pool whose serviceSelectors all fail to match',
     {
       pools: [
         pool(
@@ -571,56 +596,56 @@ const REFUSED: [
     'pool p not compatible for ip assignment: pool p is not for this Service: its serviceSelectors want other labels',
   ],
   [
-    'an address in no pool',
+    'a requested address outside all pools',
     { pools: [four] },
     ip('192.0.2.9'),
     'addressInNoPool',
     '["192.0.2.9"] is not allowed in config: no pool holds 192.0.2.9; ask for an address of a pool',
   ],
   [
-    'one address of two in no pool',
+    'two requested addresses of which one is outside all pools',
     { pools: [both] },
     { ...dual, ...ip('192.0.2.1', '2001:db8:9::1') },
     'addressInNoPool',
     '["192.0.2.1" "2001:db8:9::1"] is not allowed in config: no pool holds 2001:db8:9::1; ask for an address of a pool',
   ],
   [
-    'addresses of two pools',
+    'requested addresses from two pools',
     { pools: [four, six] },
     { ...dual, ...ip('198.51.100.1', '2001:db8:6::1') },
     'addressesInTwoPools',
     '["198.51.100.1" "2001:db8:6::1"] is not allowed in config: 198.51.100.1 belongs to pool four, 2001:db8:6::1 belongs to pool six, and all addresses of a Service come from one pool',
   ],
   [
-    'an avoided address',
+    'a requested address that avoidBuggyIPs excludes',
     { pools: [pool('a', '192.0.2.0/24', { avoidBuggyIps: true })] },
     ip('192.0.2.0'),
     'addressAvoided',
     '["192.0.2.0"] is not allowed in config: pool a has avoidBuggyIPs on, and so hands out no .0 and no .255',
   ],
   [
-    'the other family',
+    'a requested address of the wrong IP family',
     { pools: [both] },
     ip('2001:db8::1'),
     'familyMismatch',
     'requested loadBalancer IP(s) ["2001:db8::1"] does not match the ipFamily of the service: ask for one IPv4 address',
   ],
   [
-    'one address for PreferDualStack',
+    'a single requested address with PreferDualStack',
     { pools: [both] },
     { ...dual, ...ip('192.0.2.1') },
     'familyMismatch',
     'requested loadBalancer IP(s) ["192.0.2.1"] does not match the ipFamily of the service: ask for an IPv4 and an IPv6 address',
   ],
   [
-    'two addresses for one cluster IP',
+    'two requested addresses with one cluster IP',
     { pools: [both] },
     { ...ipv6, ...ip('192.0.2.1', '2001:db8::1') },
     'familyMismatch',
     'requested loadBalancer IP(s) ["192.0.2.1" "2001:db8::1"] does not match the ipFamily of the service: ask for one IPv6 address',
   ],
   [
-    'an address of another than the named pool',
+    'a requested address outside the requested pool',
     { pools: [four, both] },
     asks({ loadBalancerIPs: '192.0.2.1', 'address-pool': 'four' }),
     'poolMismatch',
@@ -634,14 +659,14 @@ const REFUSED: [
     'the Service has no IP family that an address could match: it is headless (clusterIP None)',
   ],
   [
-    'two cluster IPs of one family',
+    'two cluster IPs of the same family',
     { pools: [four] },
     { clusterFamilies: ['ipv4', 'ipv4'] },
     'unknownFamily',
     'the Service has no IP family that an address could match: its cluster IPs are not one, or one of each family',
   ],
   [
-    'an invalid request',
+    'a malformed requested address',
     { pools: [four] },
     ip('x'),
     'invalidRequest',
@@ -649,7 +674,7 @@ const REFUSED: [
   ],
   // Sharing
   [
-    'an address of somebody else',
+    'a requested address that another Service uses',
     { pools: [four], others: [service('a')] },
     ip('198.51.100.0'),
     'addressInUse',
@@ -657,7 +682,7 @@ const REFUSED: [
     'four',
   ],
   [
-    'an address of somebody who shares, without a key',
+    'a requested shared address when the Service has no sharing key',
     { pools: [four], others: [service('a', shared('k'))] },
     ip('198.51.100.0'),
     'addressInUse',
@@ -665,7 +690,7 @@ const REFUSED: [
     'four',
   ],
   [
-    'another key',
+    'a requested address that is shared under another key',
     { pools: [four], others: [service('a', shared('k')), service('b', { ...shared('k'), ...ports('TCP/81') })] },
     asks({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'm' }),
     'sharingKeyMismatch',
@@ -673,7 +698,7 @@ const REFUSED: [
     'four',
   ],
   [
-    'Local beside Cluster',
+    'externalTrafficPolicy Local on an address shared with Cluster',
     { pools: [four], others: [service('a', shared('k'))] },
     {
       ...asks({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'k' }),
@@ -686,7 +711,7 @@ const REFUSED: [
     'four',
   ],
   [
-    'a port in use',
+    'a port that is in use on the shared address',
     { pools: [four], others: [service('a', shared('k'))] },
     { ...asks({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'k' }), ...ports('TCP/81', 'TCP/80') },
     'portInUse',
@@ -695,13 +720,13 @@ const REFUSED: [
   ],
 ]
 for (const [name, scene, fields, code, message, ...waitsFor] of REFUSED) {
-  test(`refused: ${name}`, () => {
+  test(`findAllocation returns an error for ${name}`, () => {
     const found = ask(scene, fields)
     assert.deepEqual(found, { ok: false, refusal: { code, message }, waitsFor })
   })
 }
 
-test('a crowd of users is not listed whole', () => {
+test('findAllocation names at most three users of an address in its error', () => {
   const crowd = Array.from({ length: 9 }, (_, i) => service(`s${i}`, { ...shared('k'), ...ports(`TCP/${i + 1}`) }))
   const found = ask({ pools: [four], others: crowd }, ip('198.51.100.0'))
   assert.ok(!found.ok)

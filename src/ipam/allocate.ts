@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds addresses for a Service that has none: exactly the requested ones, or its last ones, or the first of the requested pool, or the
- * first that an automatic pool offers. All of them come from one pool. Nothing is booked here.
+ * Selects addresses for a Service that has none. In order of precedence, these are the requested addresses, the
+ * Service's previous addresses, the first usable addresses of the requested pool, or those of the first autoAssign pool
+ * that has any. All addresses come from one pool. This file does not modify the allocation table.
  */
 import { formatIp, type Ip } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
@@ -16,7 +17,10 @@ import { isOwnDespiteHint, recall } from './recall.ts'
 import { noPools, poolNotForService, singleStackWithTwo, unknownFamily, unknownPool } from './refusal.ts'
 import type { Request } from './request-types.ts'
 
-/** Addresses that a Service without any may claim now, or the refusal that its user can mend (reasons.ts). */
+/**
+ * Returns the addresses that a Service without an allocation may claim now, or the allocation error that is most
+ * actionable for the user (see reasons.ts).
+ */
 export function allocate(ledger: Ledger, request: Request): Found {
   if (request.chosen) return { ok: true, bid: request.chosen }
   const now = search(ledger, request)
@@ -40,8 +44,9 @@ function search(ledger: Ledger, request: Request): Found {
 }
 
 /**
- * The pool of `bid` was chosen as if no speaker had reported anything. If the report withholds what is left there, the Service
- * waits, because a forged report must not send it to another pool.
+ * Removes from the candidate the addresses that a speaker reports as infrastructure, such as a gateway. The pool was
+ * chosen without regard to such reports. If they exclude all that is left in the pool, the Service waits, because a
+ * forged report must not redirect it to another pool.
  */
 function dropWithheld(ledger: Ledger, request: Request, bid: Bid): Found {
   const isWithheld = (ip: Ip) => ledger.isWithheldByReport(ip) && !isOwnDespiteHint(ledger, request, ip)
@@ -76,9 +81,10 @@ function allocateAutomatically(ledger: Ledger, request: Request): Found {
 }
 
 /**
- * The first of `pools` that offers what the families and their policy ask for. PreferDualStack takes one address of
- * each family if a pool has both, else one of the primary family, else one of the other. A pool that has only
- * kept addresses left comes after the others. Hints (taken.ts) play no part in the choice of the pool.
+ * Returns addresses from the first of `pools` that satisfies the Service's IP families and ipFamilyPolicy, or null.
+ * PreferDualStack gets one address of each family if a pool has both, else one of the primary family, else one of the
+ * other family. A pool that has only retained addresses left is tried last. In-use hints (taken.ts) do not affect the
+ * choice of the pool.
  */
 function choose(ledger: Ledger, request: Request, pools: readonly Pool[]): Found | null {
   const { service, terms, stack } = request
@@ -99,7 +105,10 @@ function choose(ledger: Ledger, request: Request, pools: readonly Pool[]): Found
   return lastChoice ?? (fallback && service.ipFamilyPolicy === 'PreferDualStack' ? { ok: true, bid: fallback } : null)
 }
 
-/** Chooses between the retained addresses of two full pools in the order that holds within one pool. A tie goes to `earlier`. */
+/**
+ * Chooses between the retained addresses of two exhausted pools, by the reassignment order that applies within one
+ * pool. `earlier` wins a tie.
+ */
 function preferLessHarm(ledger: Ledger, earlier: Found | null, later: Found | null): Found | null {
   if (!earlier?.ok || !later?.ok) return earlier ?? later
   return ledger.measureReassignment(later.bid) < ledger.measureReassignment(earlier.bid) ? later : earlier

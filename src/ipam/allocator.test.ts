@@ -20,11 +20,11 @@ function rig(pools: Parameters<typeof pool>[1], ...all: readonly Applicant[]) {
   return { applicants, allocator, decide }
 }
 
-test('a new Service is reviewed once, among others and alone', () => {
+test('Allocator validates a new Service exactly once, both in a batch and alone', () => {
   let reviews = 0
   const counted = (name: string): Service =>
     Object.defineProperty(service(name), 'type', {
-      enumerable: false, // the written Service is another object
+      enumerable: false, // The updated copy of the Service must not trigger the getter.
       get: () => {
         reviews++
         return 'LoadBalancer'
@@ -37,7 +37,7 @@ test('a new Service is reviewed once, among others and alone', () => {
   assert.deepEqual([decide(), reviews], [['c: 192.0.2.2 IPAllocated'], 3])
 })
 
-test('who waits is told once, and gets what another one leaves', () => {
+test('Allocator reports a failure once and gives the pending Service a released address', () => {
   const { applicants, allocator, decide } = rig('192.0.2.1/32', applicant(service('a')), applicant(service('b')))
   assert.deepEqual(decide(), ['a: 192.0.2.1 IPAllocated', 'b: none AllocationFailed'])
   allocator.touch('default/b')
@@ -48,7 +48,7 @@ test('who waits is told once, and gets what another one leaves', () => {
   assert.deepEqual(applicants.get('default/b')?.service.ingress, [{ ip: '192.0.2.1' }])
 })
 
-test('one that cannot be read keeps what it holds, and is given nothing else', () => {
+test('Allocator lets an unparsable Service keep its valid address and assigns it no new one', () => {
   const [kept, lost] = [service('kept', holds('192.0.2.1')), service('lost', holds('198.51.100.1'))]
   const { allocator, decide } = rig('192.0.2.0/30', applicant(kept, false), applicant(lost, false))
   assert.deepEqual(decide(), [])
@@ -56,7 +56,7 @@ test('one that cannot be read keeps what it holds, and is given nothing else', (
   assert.equal(allocator.ledger.leaseOf(lost.key), null)
 })
 
-test('a Service that waits for a pool that was not in use yet hears that it is deleted', () => {
+test('Allocator updates the error of a Service when the not yet applied pool that it requests is deleted', () => {
   const asking = service('web', asks({ 'address-pool': 'b' }))
   const { applicants, allocator, decide } = rig('192.0.2.0/30', applicant(asking))
   const pools = [pool('a', '192.0.2.0/30')]

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Allocates addresses while Services and pools change. A running controller and `simulate` both drive it. A change of
- * pools makes every Service dirty, a change of a Service makes that one dirty, and freed room those that it can serve.
- * Dirty Services are converged in the order of `convergeInSteps`. Those that this wakes follow in the next pass.
- * What stands in the status of a Service that is not ours to decide on is reserved, and so given to nobody else.
+ * Implements the reconcile loop of IP address allocation, which both the controller and `simulate` drive.
+ *
+ * A pool change marks every Service dirty, a Service change marks that Service dirty, and freed capacity marks the
+ * pending Services that can use it. Dirty Services are converged in the order of `convergeInSteps`; Services that a
+ * pass wakes are handled in the next pass. Addresses in the status of a Service that this controller does not manage
+ * are recorded as unmanaged, so they are not allocated to any other Service.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -24,33 +26,38 @@ import { review, type ServiceEvent } from './review.ts'
 import type { TakenAddresses } from './taken.ts'
 import { Waiting } from './waiting.ts'
 
-/** A Service as its owner keeps it. The allocator records its decisions here. */
+/** Cache entry of a Service. The caller owns the entry, and the allocator records its decisions in it. */
 export type Applicant = {
-  /** With the addresses that the next decision starts from. */
+  /** The Service, with the addresses from which the next decision starts. */
   service: Service
-  /** False: only the addresses of the Service could be read. It may keep them, and gets no events. */
+  /** False if only the addresses of the Service could be parsed. The Service may then keep them, and gets no events. */
   readable: boolean
-  /** The events of the last verdict, so that an unchanged refusal is reported once. Null before the first verdict. */
+  /** Events of the last result, so that an unchanged error is reported only once. Null before the first result. */
   said: ReadonlySet<string> | null
 }
 
+/** Outcome of reconciling one Service, as yielded by the allocator. */
 export type Decision<One extends Applicant> = Readonly<{
   applicant: One
-  /** The Service before the decision, with the addresses that it held. */
+  /** The Service before the decision, with the addresses that it had then. */
   service: Service
   verdict: Verdict
-  /** The events that the last verdict did not have. */
+  /** Events that the previous result for the Service did not contain. */
   news: readonly ServiceEvent[]
-  /** There was no verdict on the Service before. */
+  /** True if this is the first result for the Service. */
   isFirst: boolean
 }>
 
-/** A new warning of clashes.ts for the Service with this key. */
+/** A new address conflict warning (see clashes.ts) for the Service with this key. */
 export type Notice = Readonly<{ key: string; event: ServiceEvent }>
 
-/** By `namespace/name`. */
+/** Read-only view of the Service cache, keyed by `namespace/name`. */
 type Applicants<One> = Readonly<{ size: number; keys(): Iterable<string>; get(key: string): One | undefined }>
 
+/**
+ * Assigns IP addresses from pools to LoadBalancer Services, and reconciles them as Services, pools and reservations
+ * change.
+ */
 export class Allocator<One extends Applicant> {
   readonly ledger = new Ledger([])
   readonly notes = new Notes(
@@ -70,35 +77,44 @@ export class Allocator<One extends Applicant> {
   readonly #isHeldBack: (service: Service) => boolean
   readonly #waiting = new Waiting()
   readonly #dirty = new Set<string>()
-  /** Services whose allocation waits until a pool has been probed. */
+  /** Services whose allocation is deferred until a pool has been probed. */
   readonly #deferred = new Set<string>()
-  /** LoadBalancers of a class that is not ours. */
+  /** LoadBalancer Services of a loadBalancerClass that this controller does not handle. */
   readonly #foreign = new Map<string, Service>()
   readonly #clashes = new Clashes(this.ledger)
-  /** Services that `notices` has to look at. */
+  /** Services whose conflict warnings `notices` must recompute. */
   readonly #unnoticed = new Set<string>()
-  /** The last warnings of each Service that has some. */
+  /** The warnings last reported for each Service that has any. */
   readonly #noticed = new Map<string, readonly string[]>()
   /** The pools with which all Services were last converged. */
   #pools: readonly Pool[] | null = null
   #heldBack: Readonly<{ heldPools: readonly Pool[]; error: string }> | null = null
-  /** The obstacle to a first valid configuration that waiting Services were last told. */
+  /** The error that blocks the first valid configuration, as last reported to pending Services. */
   #obstacle: string | null = null
-  /** Whether the addresses that Services had at the start are in the ledger. Any that appear later are from another program. */
+  /**
+   * Whether the addresses that Services had at startup are in the allocation table. Addresses that appear in a status
+   * later were written by another controller.
+   */
   #hasInitialState = false
 
-  /** `isHeldBack` is called for each verdict: whether this Service keeps what it holds and gets nothing else. */
+  /**
+   * Creates an allocator over a Service cache. `isFrozen` is called for each result, and returns whether the Service
+   * may only keep its current addresses and must get no others.
+   */
   constructor(applicants: Applicants<One>, isHeldBack: (service: Service) => boolean = () => false) {
     this.#applicants = applicants
     this.#isHeldBack = isHeldBack
   }
 
-  /** The Service needs a new decision. */
+  /** Marks a Service dirty, so that the next reconcile pass processes it. */
   touch(key: string): void {
     this.#dirty.add(key)
   }
 
-  /** The Service asks for something else now. It leaves its queue, where it would take the turn of another one. */
+  /**
+   * Handles a change of a Service's request. Removes the Service from its pending queue, where it would otherwise be
+   * woken instead of another Service, and marks it dirty.
+   */
   changed(key: string): void {
     if (this.#foreign.has(key)) this.gone(key)
     const service = this.#hasInitialState && this.#applicants.get(key)?.service
@@ -107,6 +123,7 @@ export class Allocator<One extends Applicant> {
     this.#dirty.add(key)
   }
 
+  /** Handles the deletion of a Service: releases its addresses, starts their retention and drops its state. */
   gone(key: string): void {
     this.#waiting.remove(key)
     this.#dirty.delete(key)
@@ -120,7 +137,10 @@ export class Allocator<One extends Applicant> {
     this.#noticed.delete(key)
   }
 
-  /** Takes the latest version of a LoadBalancer whose class is not ours. If it was ours before, call `gone` first. */
+  /**
+   * Records the latest version of a LoadBalancer Service of a foreign class. If this controller handled the Service
+   * before, call `onServiceDeleted` first.
+   */
   foreign(service: Service): void {
     this.#foreign.set(service.key, service)
     this.#waiting.free(this.ledger.reserveForeign(service.key, addressesOf(service)))
@@ -128,15 +148,16 @@ export class Allocator<One extends Applicant> {
   }
 
   /**
-   * Sets the configuration in use, and makes every Service dirty if it differs. `error` is the one that holds back
-   * changes of pools, if there is one. Returns whether the pools in use have changed.
+   * Sets the active configuration, and marks every Service dirty if it changed. `error` is the configuration error that
+   * blocks pool changes, if there is one. Returns whether the active pools changed.
    */
   configure({ pools, heldPools }: Pick<Model, 'pools' | 'heldPools'>, error: string): boolean {
     const isNews = !isDeepStrictEqual(pools, this.#pools)
     const heldBack = heldPools.length === 0 ? null : { heldPools, error }
     if (!isNews && isDeepStrictEqual(heldBack, this.#heldBack)) return false
     this.#heldBack = heldBack
-    this.ledger.heldBack = heldBack && { later: new Ledger(heldPools), error } // some refusals say so
+    // Some allocation errors refer to the stale configuration.
+    this.ledger.heldBack = heldBack && { later: new Ledger(heldPools), error }
     this.#touchAll()
     if (!isNews) return false
     this.#pools = pools
@@ -147,14 +168,17 @@ export class Allocator<One extends Applicant> {
     return true
   }
 
-  /** Sets the addresses that something else than a Service has. No Service loses an address by that. */
+  /**
+   * Sets the addresses that are in use by hosts other than Services, such as nodes and gateways. No Service loses an
+   * address as a result.
+   */
   avoid(taken: TakenAddresses): void {
     this.#waiting.free(this.ledger.setTaken(taken))
   }
 
   /**
-   * Sets the names of the pools whose first free addresses are being probed. A Service that would be given a free address
-   * of such a pool gets no verdict until the pool leaves this set. It does not move on to another pool.
+   * Sets the names of the pools whose first free addresses are being probed. A Service that would get a free address
+   * from one of these pools is deferred until the pool leaves the set; it does not fall through to another pool.
    */
   awaitProbes(pools: ReadonlySet<string>): void {
     const isAnyDone = !this.ledger.probingPools.isSubsetOf(pools)
@@ -164,7 +188,10 @@ export class Allocator<One extends Applicant> {
     this.#deferred.clear()
   }
 
-  /** There is no valid configuration yet: tells waiting Services what prevents one. The others keep their addresses. */
+  /**
+   * Reports to pending Services the error that blocks the first valid configuration. Services that have addresses keep
+   * them.
+   */
   *postpone(obstacle: string): Generator<Decision<One> | null> {
     if (obstacle !== this.#obstacle) this.#touchAll()
     this.#obstacle = obstacle
@@ -176,7 +203,10 @@ export class Allocator<One extends Applicant> {
     }
   }
 
-  /** Decides on all dirty Services, in steps that each take as long as one Service. Call `configure` first. */
+  /**
+   * Reconciles all dirty Services, yielding after each step. A step takes as long as processing one Service. Call
+   * `configure` first.
+   */
   *work(): Generator<Decision<One> | null> {
     this.#wake()
     if (this.#dirty.size === 0) this.reservations.choose()
@@ -195,7 +225,7 @@ export class Allocator<One extends Applicant> {
     this.#hasInitialState = true
   }
 
-  /** Yields the new warnings about Services that use the same address, in short steps. Call `work` first. */
+  /** Yields new warnings about Services that use the same address, in short steps. Call `reconcile` first. */
   *notices(): Generator<Notice | null> {
     for (const key of this.#unnoticed) {
       const party = this.#partyOf(key)
@@ -228,7 +258,10 @@ export class Allocator<One extends Applicant> {
     return [...this.ledger.holdersOf(address), ...(reserver === undefined ? [] : [reserver])]
   }
 
-  /** Room that is freed in this pass goes to the first Service in order, even to one that waits and did not change. */
+  /**
+   * Wakes pending Services for the capacity that this pass will free, so that it goes to the first Service in order
+   * even if that Service is pending and unchanged.
+   */
   *#wakeEarly(): Generator<null> {
     for (const key of this.#dirty) {
       const service = this.ledger.leaseOf(key) && this.#applicants.get(key)?.service
@@ -243,7 +276,7 @@ export class Allocator<One extends Applicant> {
     const { service, said } = applicant
     const { lease, waitsFor, freed } = verdict
     if (!applicant.readable || this.#isHeldBack(service)) {
-      // An address that it cannot keep is not replaced: nobody would be told of the new one.
+      // An address that the Service cannot keep is not replaced, because the new address would never be published.
       const keeps = lease?.ips.join() === service.ingress.map(({ ip }) => ip).join()
       this.#waiting.free(keeps ? freed : this.ledger.release(service.key))
       this.#waiting.free(this.ledger.reserve(service.key, keeps ? [] : addressesOf(service)))
@@ -252,7 +285,8 @@ export class Allocator<One extends Applicant> {
     }
     if (mustAwaitProbes(this.ledger, service, lease)) {
       this.#deferred.add(service.key)
-      this.#waiting.remove(service.key) // Otherwise the address that it gives back would wake it again at once.
+      // Otherwise the address that the Service releases would wake it again immediately.
+      this.#waiting.remove(service.key)
       this.#waiting.free([...freed, ...undoAllocation(this.ledger, service, lease)])
       return null
     }
@@ -270,7 +304,10 @@ export class Allocator<One extends Applicant> {
     return { applicant, service, verdict, news, isFirst: said === null }
   }
 
-  /** Whether freed room may serve this Service, although it serves no other that asks for the same. */
+  /**
+   * Returns whether freed capacity could serve this Service even if it serves no other Service with an identical
+   * request.
+   */
   #isSpecial(service: Service): boolean {
     const note = this.ledger.promises.noteOf(service.key)
     return (note?.sharingKey ?? '') !== '' || reservationFor(this.ledger, service) !== undefined
@@ -286,8 +323,8 @@ export class Allocator<One extends Applicant> {
 }
 
 /**
- * Whether the Service would have replaced all its addresses, and only a speaker's report makes it wait. A note would lead it
- * back to the old addresses, so the report would have decided its pool.
+ * Returns whether the Service would have replaced all its addresses and is pending only because of a speaker's report.
+ * A retention record would return it to its old addresses, so the report would have decided its pool.
  */
 function isAwaitingMove(service: Service, { refusal }: Verdict): boolean {
   const [had, awaited] = [addressesOf(service), refusal?.awaited]

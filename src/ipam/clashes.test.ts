@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Addresses that Services use without having them from us, through the allocator. */
+/** Tests, through the allocator, the handling of pool addresses that Services use without an allocation. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { asks, holds, pinned, pool, ports, service } from '../../test/ipam/objects.ts'
@@ -15,10 +15,13 @@ const external = (ips: readonly string[], fields: Partial<Service> = {}) =>
   service('gw', { externalIps: ips, ...fields })
 const wants = (name: string, ip: string) => service(name, asks({ loadBalancerIPs: ip }))
 
-/** A pool, a Service that is applied, or the name of one that is deleted. */
+/** A pool to configure, a Service to apply, or the name of a Service to delete. */
 type Change = Pool | Service | string
 
-/** After each step: the addresses or the refusal of each Service that was decided on, and the new warnings. */
+/**
+ * Applies the steps to an allocator. Returns, for each step, the addresses or error code of each reconciled Service and
+ * the new warnings.
+ */
 function play(steps: readonly (readonly Change[])[], isHeldBack?: (service: Service) => boolean): string[][] {
   const applicants = new Map<string, Applicant>()
   const allocator = new Allocator(applicants, isHeldBack)
@@ -43,10 +46,10 @@ function play(steps: readonly (readonly Change[])[], isHeldBack?: (service: Serv
 }
 
 const SHARES = asks({ 'allow-shared-ip': 'k' })
-/** Name, and each step with what follows from it. */
+/** Scenarios: the test title, then each step with its expected output. */
 const STORIES: readonly (readonly [string, ...(readonly [readonly Change[], readonly string[]])[]])[] = [
   [
-    'an address of another class is skipped, refused, and free again when it goes',
+    'Allocator skips and denies the address of a foreign-class Service until that Service releases it',
     [
       [foreign('ngf', A), lan(), service('web'), wants('x', A)],
       [`web ${B}`, 'x addressInUse', '2 used'],
@@ -55,7 +58,7 @@ const STORIES: readonly (readonly [string, ...(readonly [readonly Change[], read
     [['ngf'], ['2 used']],
   ],
   [
-    'two of another class share an address, and any number of addresses counts',
+    'Allocator counts every pool address of foreign-class Services and frees a shared one with its last user',
     [
       [lan(), foreign('a', A, B, '203.0.113.1', 'nonsense', ''), foreign('b', A), wants('x', A)],
       ['x addressInUse', '2 used'],
@@ -64,7 +67,7 @@ const STORIES: readonly (readonly [string, ...(readonly [readonly Change[], read
     [['b'], [`x ${A}`, '1 used']],
   ],
   [
-    'a pool that comes later knows what is reserved',
+    'Allocator respects foreign-class addresses in a pool that is created later',
     [[pool('lan', `${C}/32`), foreign('ngf', A)], ['0 used']],
     [
       [lan(), service('web')],
@@ -73,7 +76,7 @@ const STORIES: readonly (readonly [string, ...(readonly [readonly Change[], read
     [[lan({ avoidBuggyIps: true })], [`web ${B}`, '1 used']],
   ],
   [
-    'another class takes no address from its holder: both are told once, and nobody else gets it',
+    'Allocator keeps an address that a foreign-class Service duplicates, warns both once and gives it to no other Service',
     [
       [lan(), service('web', SHARES)],
       [`web ${A}`, '1 used'],
@@ -89,19 +92,19 @@ const STORIES: readonly (readonly [string, ...(readonly [readonly Change[], read
     ],
   ],
   [
-    'the same after a restart',
+    'Allocator keeps an address that a foreign-class Service duplicates after a restart',
     [
       [foreign('ngf', A), lan(), service('web', holds(A))],
       [`web ${A}`, 'ngf addressUsedTwice', 'web addressUsedTwice', '1 used'],
     ],
   ],
   [
-    'a Service of another class becomes ours',
+    'Allocator frees the address of a foreign-class Service that becomes a ClusterIP Service',
     [[lan(), foreign('gw', A)], ['1 used']],
     [[service('gw', { type: 'ClusterIP' })], ['gw -', '0 used']],
   ],
   [
-    'externalIPs take nothing without permission, and both Services are told',
+    'Allocator ignores externalIPs without allowExternalIPs and warns both Services',
     [
       [lan(), external([B])],
       [`gw ${A}`, 'gw externalIPIgnored', '1 used'],
@@ -109,7 +112,7 @@ const STORIES: readonly (readonly [string, ...(readonly [readonly Change[], read
     [[service('web')], [`web ${B}`, 'web addressUsedTwice', '2 used']],
   ],
   [
-    'the holder is told of a ClusterIP that comes later',
+    'Allocator warns the owner of an address that a later ClusterIP Service lists in externalIPs',
     [
       [ALLOWING, service('web')],
       [`web ${A}`, '1 used'],
@@ -117,7 +120,7 @@ const STORIES: readonly (readonly [string, ...(readonly [readonly Change[], read
     [[external([A], { type: 'ClusterIP' })], ['gw -', 'gw externalIPIgnored', 'web addressUsedTwice', '1 used']],
   ],
   [
-    'permission moves the Service to its address',
+    'Allocator moves a Service to its external IP when allowExternalIPs is enabled',
     [
       [lan(), external([C, '203.0.113.1'])],
       [`gw ${A}`, 'gw externalIPIgnored', '1 used'],
@@ -126,7 +129,7 @@ const STORIES: readonly (readonly [string, ...(readonly [readonly Change[], read
     [[lan()], [`gw ${C}`, '1 used']],
   ],
   [
-    'permission takes no address from its holder, and the request waits',
+    'Allocator leaves an externalIPs request pending while another Service has the address',
     [
       [ALLOWING, service('web', holds(C)), external([C])],
       [`web ${C}`, 'gw addressInUse', 'web addressUsedTwice', '1 used'],
@@ -134,21 +137,21 @@ const STORIES: readonly (readonly [string, ...(readonly [readonly Change[], read
     [['web'], [`gw ${C}`, '1 used']],
   ],
   [
-    'the annotation comes before externalIPs',
+    'Allocator prefers the loadBalancerIPs annotation over externalIPs',
     [
       [ALLOWING, external([C], asks({ loadBalancerIPs: B }))],
       [`gw ${B}`, 'gw externalIPIgnored', '1 used'],
     ],
   ],
   [
-    'two externalIPs of one family are refused, as in the annotation',
+    'Allocator rejects two externalIPs of the same family',
     [
       [ALLOWING, external([B, C])],
       ['gw invalidRequest', '0 used'],
     ],
   ],
   [
-    'serviceAllocation limits externalIPs',
+    'Allocator applies serviceAllocation to externalIPs requests',
     [
       [lan({ allowExternalIps: true, ...pinned({ namespaces: ['shop'] }) }), external([B])],
       ['gw poolNotForService', '0 used'],
@@ -164,7 +167,7 @@ for (const [name, ...steps] of STORIES) {
   })
 }
 
-test('what a rival has written into the status of our Service is given to nobody else', () => {
+test("Allocator does not allocate an address that a competing controller wrote into a managed Service's status", () => {
   const steps = [[lan(), service('torn', holds(A, '203.0.113.1')), service('web')]]
   assert.deepEqual(
     play(steps, ({ name }) => name === 'torn'),

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Warnings about addresses of our pools that a Service uses without having them from us. kube-proxy sends traffic for
- * an address to every Service that has it in spec.externalIPs or in its status, whatever the ledger says.
+ * Detects Services that use a pool address that this controller did not allocate to them. kube-proxy forwards traffic
+ * for an address to every Service that lists it in spec.externalIPs or in its status, regardless of the allocation
+ * table.
  *
- *  the Service has an address of a pool              and                                       so it hears
- *  in spec.externalIPs, but not in its status        nothing will give it the address          externalIPIgnored
- *  in its status                                     another one has it in spec.externalIPs    addressUsedTwice
- *  in its status                                     so has another one, and only one from us  addressUsedTwice
- *  in its status, from another program               it is reserved or retained for others     addressNotOwned
+ *   the Service has a pool address            and                                                   warning
+ *   in spec.externalIPs, not in its status    it will not be allocated the address                  externalIPIgnored
+ *   in its status                             another Service has it in spec.externalIPs            duplicateAddress
+ *   in its status                             so does another Service; only one was allocated it    duplicateAddress
+ *   in its status, from another controller    it is reserved or retained for another Service        addressNotOwned
  */
 
 import { parseIp } from '../lib/ip.ts'
@@ -21,27 +22,37 @@ import { isStatusIgnored } from './promised.ts'
 import { isOpen, requestOf } from './request.ts'
 import { type ServiceEvent, warning } from './review.ts'
 
-/** Reasons of the events, and codes of the same warnings of `check`. */
+/** Event reasons of address conflict warnings. The `check` command uses the same strings as problem codes. */
 export const CLASH_CODES = ['externalIPIgnored', 'addressUsedTwice', 'addressNotOwned'] as const
 
-/** `isForeign`: a LoadBalancer of a class that is not ours. */
+/**
+ * A Service that is checked for address conflicts. `isForeign` marks a LoadBalancer of a class that this controller
+ * does not handle.
+ */
 export type Party = Readonly<{ service: Service; isForeign: boolean }>
 
 const BEYOND_LIMIT = 'no speaker announces the Service, and its later addresses may be allocated to other Services'
 
+/** Computes warning events for Services whose spec.externalIPs or status conflict with the allocation table. */
 export class Clashes {
   readonly #ledger: Ledger
   readonly #describe: typeof describeService
   /** The addresses in spec.externalIPs that are not in the status of the same Service. */
   readonly #external = new AddressLists()
 
-  /** `describe` words the other Service of a clash. Only output for administrators may name one of another namespace. */
+  /**
+   * Creates a checker. `describe` formats the other Service in a conflict. Only output for administrators may name a
+   * Service in another namespace.
+   */
   constructor(ledger: Ledger, describe = describeService) {
     this.#ledger = ledger
     this.#describe = describe
   }
 
-  /** Takes the latest version of a Service. Returns the addresses that it is the first to have only as externalIPs. */
+  /**
+   * Records the latest version of a Service. Returns the addresses that it is the first Service to list only in
+   * spec.externalIPs.
+   */
   note(service: Service): readonly string[] {
     return this.#external.set(service.key, onlyExternal(service)).added
   }
@@ -50,7 +61,9 @@ export class Clashes {
     this.#external.set(key, [])
   }
 
-  /** At most one warning of each reason. Call `note` for all Services first. */
+  /**
+   * Returns the address conflict warnings for a Service, at most one per reason. Call `observe` for all Services first.
+   */
   warningsOf(party: Party): readonly ServiceEvent[] {
     const { service } = party
     const [ignored] = onlyExternal(service).flatMap((address) => this.#whyIgnored(address, party) ?? [])
@@ -65,7 +78,10 @@ export class Clashes {
     ]
   }
 
-  /** Null: the address is in no pool, or it is a request, whose refusal has an event of its own. */
+  /**
+   * Returns why an address in spec.externalIPs is ignored. Returns null if the address is in no pool, or if it is
+   * treated as a request, whose failure has a separate event.
+   */
   #whyIgnored(address: string, { service, isForeign }: Party): string | null {
     const pool = this.#poolOf(address)
     if (!pool) return null
@@ -94,7 +110,10 @@ export class Clashes {
   }
 }
 
-/** Says why an address that another program wrote into the status does not count; null if all do. It does not name the owner. */
+/**
+ * Returns why an address that another controller wrote into the Service's status is ignored, or null if none is. The
+ * message does not name the owner of the address.
+ */
 export function explainNotOwned(ledger: Ledger, service: Service): string | null {
   const address = addressesOf(service).find((one) => isStatusIgnored(ledger, service.key, one))
   if (address === undefined) return null

@@ -13,40 +13,40 @@ const both = pool('a', '192.0.2.0/31 2001:db8::/127')
 const oneSix = pool('a', '192.0.2.0/31 2001:db8::/128')
 const shared = asks({ 'allow-shared-ip': 'k' })
 
-/** `name: addresses` in the order of work. */
+/** Cases of processing order. Each expected line is `name: addresses`. */
 const ORDERS: [name: string, pools: Pool[], services: Service[], result: string[]][] = [
   [
-    'new ones by age',
+    'allocates to new Services by age',
     [a],
     [service('a', { createdMs: 2 }), service('b', { createdMs: 1 })],
     ['b: 192.0.2.0', 'a: 192.0.2.1'],
   ],
   [
-    'no creation time is the oldest',
+    'treats a Service without a creation time as the oldest',
     [a],
     [service('a', { createdMs: 2 }), service('b')],
     ['b: 192.0.2.0', 'a: 192.0.2.1'],
   ],
   [
-    'equally old ones by namespace/name',
+    'orders Services of equal age by namespace/name',
     [a],
     [service('x/a'), service('b'), service('a')],
     ['a: 192.0.2.0', 'b: 192.0.2.1', 'a: 192.0.2.2'],
   ],
   [
-    'holders before new ones',
+    'processes Services with addresses before new ones',
     [tiny],
     [service('new', { createdMs: 1 }), service('old', { ...holds('192.0.2.0'), createdMs: 2 })],
     ['old: 192.0.2.0', 'new: 192.0.2.1'],
   ],
   [
-    'one that must move takes nothing that another may keep',
+    'does not give a moving Service an address that another Service may keep',
     [a],
     [service('mover', holds('203.0.113.1')), service('stayer', { ...holds('192.0.2.0'), createdMs: 9 })],
     ['stayer: 192.0.2.0', 'mover: 192.0.2.1'],
   ],
   [
-    'one that must move comes before new ones, even older ones',
+    'processes a Service that must move before older new ones',
     [tiny],
     [
       service('new'),
@@ -56,7 +56,7 @@ const ORDERS: [name: string, pools: Pool[], services: Service[], result: string[
     ['stayer: 192.0.2.0', 'mover: 192.0.2.1', 'new: poolExhausted'],
   ],
   [
-    'a GlobalService asks for the address of a younger one: both keep what they have',
+    "keeps both allocations when a GlobalService requests a younger Service's address",
     [a],
     [
       service('old', { ...holds('192.0.2.1'), annotations: { 'fleet.metallb.io/address': '192.0.2.0' } }),
@@ -66,13 +66,13 @@ const ORDERS: [name: string, pools: Pool[], services: Service[], result: string[
     ['young: 192.0.2.0', 'old: 192.0.2.1 addressInUse', 'new: 192.0.2.2'],
   ],
   [
-    'two on one address: the older one stays',
+    'leaves a duplicate address with the older Service',
     [a],
     [service('young', { ...holds('192.0.2.0'), createdMs: 9 }), service('old', holds('192.0.2.0'))],
     ['old: 192.0.2.0', 'young: 192.0.2.1'],
   ],
   [
-    'two on one address: the one that changed last goes, though it is older and has another one',
+    'revokes a duplicate address from the Service that changed last, even if it is older and has more addresses',
     [both],
     [
       service('young', { ...holds('192.0.2.0'), createdMs: 9, version: '99' }),
@@ -81,19 +81,19 @@ const ORDERS: [name: string, pools: Pool[], services: Service[], result: string[
     ['young: 192.0.2.0', 'old: 192.0.2.1 2001:db8::'],
   ],
   [
-    'who changed last matters to nobody else',
+    'ignores resourceVersion when there is no conflict',
     [a],
     [service('young', { createdMs: 9, version: '1' }), service('old', { version: '2' })],
     ['old: 192.0.2.0', 'young: 192.0.2.1'],
   ],
   [
-    'two on one address: the other one takes nothing that a third may keep',
+    'does not give the loser of a conflict an address that a third Service may keep',
     [a],
     [service('a', holds('192.0.2.0')), service('b', holds('192.0.2.0')), service('c', holds('192.0.2.1'))],
     ['a: 192.0.2.0', 'c: 192.0.2.1', 'b: 192.0.2.2'],
   ],
   [
-    'two that may share: both stay',
+    'keeps an address for two Services that may share it',
     [a],
     [
       service('a', { ...shared, ...holds('192.0.2.2') }),
@@ -102,13 +102,13 @@ const ORDERS: [name: string, pools: Pool[], services: Service[], result: string[
     ['a: 192.0.2.2', 'b: 192.0.2.2'],
   ],
   [
-    'more addresses first',
+    'processes the Service with more addresses first',
     [both],
     [service('a', holds('192.0.2.0')), service('b', { ...dual, ...holds('192.0.2.0', '2001:db8::1'), createdMs: 9 })],
     ['b: 192.0.2.0 2001:db8::1', 'a: 192.0.2.1'],
   ],
   [
-    'a second address is added only when all that stay have stayed',
+    'adds a second address only after all existing addresses are recorded',
     [both],
     [
       service('a', { ...dual, ...holds('192.0.2.0') }),
@@ -117,43 +117,43 @@ const ORDERS: [name: string, pools: Pool[], services: Service[], result: string[
     ['b: 2001:db8::', 'a: 192.0.2.0 2001:db8::1'],
   ],
   [
-    'one that must move comes before a second address of one that stays',
+    "prefers a Service that must move over another Service's second address",
     [oneSix],
     [service('a', { ...dual, ...holds('192.0.2.0') }), service('b', { ...ipv6, ...holds('::1'), createdMs: 9 })],
     ['b: 2001:db8::', 'a: 192.0.2.0'],
   ],
   [
-    'a new one comes before a second address of one that stays',
+    "prefers a new Service over an existing Service's second address",
     [oneSix],
     [service('a', { ...dual, ...holds('192.0.2.0') }), service('b', { ...ipv6, createdMs: 9 })],
     ['b: 2001:db8::', 'a: 192.0.2.0'],
   ],
   [
-    'a new one comes before a second address of an older one that is new, too',
+    "prefers a new Service over an older new Service's second address",
     [oneSix],
     [service('a', dual), service('b', { ...ipv6, createdMs: 9 })],
     ['b: 2001:db8::', 'a: 192.0.2.0'],
   ],
   [
-    'what new ones left is a second address of the oldest',
+    'gives a leftover address to the oldest Service as its second address',
     [both],
     [service('a', dual), service('b', { ...dual, createdMs: 8 }), service('c', { ...ipv6, createdMs: 9 })],
     ['c: 2001:db8::', 'a: 192.0.2.0 2001:db8::1', 'b: 192.0.2.1'],
   ],
   [
-    'a second address is left to nobody who finds a first one elsewhere',
+    'keeps a second address when the other Service finds a first address in another pool',
     [oneSix, pool('b', '2001:db8:1::/128')],
     [service('a', dual), service('b', { ...ipv6, createdMs: 9 })],
     ['b: 2001:db8:1::', 'a: 192.0.2.0 2001:db8::'],
   ],
   [
-    'the first address of one that prefers two is of its primary family',
+    'gives a PreferDualStack Service its first address in its primary family',
     [pool('a', '192.0.2.0/32 2001:db8::/127')],
     [service('a', { ...dual, ipFamilies: ['ipv6', 'ipv4'] }), service('b', { createdMs: 9 })],
     ['b: 192.0.2.0', 'a: 2001:db8::'],
   ],
   [
-    'one that asks for the address of one that stays is refused',
+    'denies a request for an address that another Service keeps',
     [tiny],
     [
       service('a', { ...holds('192.0.2.1'), ...asks({ loadBalancerIPs: '192.0.2.0' }) }),
@@ -162,7 +162,7 @@ const ORDERS: [name: string, pools: Pool[], services: Service[], result: string[
     ['b: 192.0.2.0', 'a: addressInUse'],
   ],
   [
-    'two that want each other’s address both get it',
+    "swaps the addresses of two Services that request each other's address",
     [tiny],
     [
       service('a', { ...holds('192.0.2.0'), ...asks({ loadBalancerIPs: '192.0.2.1' }) }),
@@ -171,21 +171,26 @@ const ORDERS: [name: string, pools: Pool[], services: Service[], result: string[
     ['a: 192.0.2.1', 'b: 192.0.2.0'],
   ],
   [
-    'an invalid request keeps its address',
+    'keeps the address of a Service with an invalid request',
     [tiny],
     [service('a', { ...holds('192.0.2.0'), ...asks({ loadBalancerIPs: 'x' }) }), service('b')],
     ['a: 192.0.2.0 invalidRequest', 'b: 192.0.2.1'],
   ],
   [
-    'one that is no load balancer any more makes room at once',
+    'immediately reuses the address of a Service that is no longer a LoadBalancer',
     [pool('a', '192.0.2.0/32')],
     [service('a'), service('z', { type: 'ClusterIP', ...holds('192.0.2.0') })],
     ['z:', 'a: 192.0.2.0'],
   ],
-  ['no pools: everybody loses', [], [service('a', holds('192.0.2.0')), service('b')], ['a: noPools', 'b: noPools']],
+  [
+    'clears all allocations when there are no pools',
+    [],
+    [service('a', holds('192.0.2.0')), service('b')],
+    ['a: noPools', 'b: noPools'],
+  ],
 ]
 for (const [name, pools, services, result] of ORDERS) {
-  test(`order: ${name}`, () => {
+  test(`convergeAll ${name}`, () => {
     for (const given of [services, services.toReversed()]) {
       const verdicts = [...convergeAll(new Ledger(pools), given)]
       const lines = verdicts.map(([{ name: key }, { lease, refusal }]) =>
@@ -196,7 +201,7 @@ for (const [name, pools, services, result] of ORDERS) {
   })
 }
 
-test('a running controller: who loses its place makes room before anybody new is served', () => {
+test('convergeAll moves a Service whose pool was removed before it allocates to a pending Service', () => {
   const ledger = new Ledger([pool('a', '192.0.2.0/32'), pool('b', '198.51.100.0/32')])
   const services = [service('one'), service('two'), service('three', requireDual)]
   const after = [...convergeAll(ledger, services)].map(([before, verdict]) => written(before, verdict))
@@ -208,7 +213,7 @@ test('a running controller: who loses its place makes room before anybody new is
   assert.deepEqual(verdicts.get('three')?.waitsFor, ['c'])
 })
 
-test('a running controller: two that want each other’s address get it in one pass', () => {
+test('convergeAll swaps two already recorded allocations in one pass', () => {
   const ledger = new Ledger([tiny])
   const after = [...convergeAll(ledger, [service('a'), service('b')])].map(([before, verdict]) =>
     written(before, verdict),
@@ -222,7 +227,7 @@ test('a running controller: two that want each other’s address get it in one p
   ])
 })
 
-test('who is moved says which pool got room', () => {
+test('convergeAll reports the pool in which a moved Service freed capacity', () => {
   const ledger = new Ledger([a, pool('b', '198.51.100.0/30')])
   const [[before, given] = assert.fail()] = convergeAll(ledger, [service('web')])
   const moved = { ...written(before, given), ...asks({ 'address-pool': 'b' }) }
@@ -232,19 +237,19 @@ test('who is moved says which pool got room', () => {
 })
 
 const CROWDS: [name: string, service: (index: number) => Service][] = [
-  ['keep what they have', (index) => service(`s${index}`, holds(`10.0.0.${index}`))],
+  ['keep their addresses', (index) => service(`s${index}`, holds(`10.0.0.${index}`))],
   ['are new', (index) => service(`s${index}`)],
-  ['would like two families', (index) => service(`s${index}`, dual)],
-  ['have to move', (index) => service(`s${index}`, holds(`203.0.113.${index}`))],
+  ['prefer dual-stack', (index) => service(`s${index}`, dual)],
+  ['must move', (index) => service(`s${index}`, holds(`203.0.113.${index}`))],
 ]
 for (const [name, make] of CROWDS) {
-  test(`a crowd of Services that ${name} never holds up for longer than one of them takes`, () => {
+  test(`convergeInSteps yields after every Service in a large batch of Services that ${name}`, () => {
     const ledger = new Ledger([pool('a', '10.0.0.0/24')])
     const services = Array.from({ length: 200 }, (_, index) => make(index))
     const steps = [...convergeInSteps(ledger, services)]
     assert.equal(steps.filter((step) => step !== null).length, services.length)
     const first = steps.findIndex((step) => step !== null)
-    assert.ok(first === 0 || first >= services.length, `the first verdict comes after ${first} pauses`)
+    assert.ok(first === 0 || first >= services.length, `the first result was yielded after ${first} steps`)
   })
 }
 
@@ -256,7 +261,7 @@ const sharers = (key: string): Service[] => {
   ]
 }
 
-test('two that share an address and change their key together keep it from an older one that moves', () => {
+test('convergeAll keeps a shared address from an older moving Service when both sharers change their key together', () => {
   const web = holds('198.51.100.0')
   const ledger = new Ledger([a, pool('b', '198.51.100.0/32')])
   void [...convergeAll(ledger, [service('web', web), ...sharers('one')])]

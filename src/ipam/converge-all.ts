@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Converges several Services in one turn: all of them after a restart or a change of pools, else those that changed.
- * First come those that may keep all they have, then those with a reservation or a last address, then the other holders,
- * then those without an address, and last those that would like a second one. Among equals more addresses come first, then the older Service, then the key. If two
- * cannot both keep what they hold, the one that changed last loses it: it may have taken a port of the other while no
- * controller was leading. The result depends on nothing else, so that `simulate` can predict it. Unlike in MetalLB, no
- * Service that moves gets the address of one that could have stayed.
+ * Converges a batch of Services in one pass: all Services after a restart or a pool change, otherwise the changed ones.
+ *
+ * The order is: Services that may keep all their addresses, Services with a reservation or a previous address, other
+ * Services with addresses, Services without an address, and finally Services that want a second address. Ties go to the
+ * Service with more addresses, then to the older Service, then by key.
+ *
+ * If two Services cannot both keep an address, the one that changed last loses it, because it may have taken a port of
+ * the other while no controller was the leader. The result depends on nothing else, so `simulate` can predict it.
+ * Unlike in MetalLB, a Service that moves never gets the address of a Service that could have kept it.
  */
 import { formatIp, otherFamily, parseIp } from '../lib/ip.ts'
 import { compareVersions } from '../lib/object.ts'
@@ -22,28 +25,35 @@ import { hasAddress, review } from './review.ts'
 
 type Turn = Readonly<{
   ledger: Ledger
-  /** Services that keep an address and would like a second one, or wait for the address of their reservation. */
+  /**
+   * Services that keep an address and want a second one, or that wait for their reservation to be assigned an address.
+   */
   extending: Service[]
-  /** Pools where a Service freed room before its verdict, by its key. */
+  /** Pools in which a Service freed capacity before its result was computed, by Service key. */
   left: Map<string, readonly string[]>
 }>
 
 type Hooks = Readonly<{
-  /** The Service with this key will lose its addresses and get no others. Called before any Service can get them. */
+  /**
+   * Called when the Service with this key will lose its addresses and get no others, before any other Service can get
+   * them.
+   */
   onLosing?: (key: string) => void
-  /** All addresses that stay are booked. Called before any Service gets a new address. */
+  /**
+   * Called once all addresses that Services keep are in the allocation table, before any Service gets a new address.
+   */
   onBooked?: () => void
 }>
 
-/** Yields each Service with its verdict, in the order of work. */
+/** Converges a batch of Services, and yields each Service with its result in processing order. */
 export function* convergeAll(ledger: Ledger, services: Iterable<Service>): Generator<[Service, Verdict]> {
   for (const step of convergeInSteps(ledger, services)) if (step) yield step
 }
 
 /**
- * Like `convergeAll`, in steps that each take as long as one Service; null: there is no verdict yet. The caller may
- * pause between two steps, but must not converge other Services meanwhile, because addresses that will be kept may not
- * be booked yet.
+ * Converges a batch of Services in steps that each take as long as one Service. Yields a Service with its result, or
+ * null for a step without a result. The caller may pause between steps but must not converge other Services meanwhile,
+ * because addresses that Services will keep may not be in the allocation table yet.
  */
 export function* convergeInSteps(
   ledger: Ledger,
@@ -52,18 +62,21 @@ export function* convergeInSteps(
 ): Generator<ServedService> {
   const turn: Turn = { ledger, extending: [], left: new Map() }
   const leaving = yield* keep(turn, byChange(services))
-  // All of these give up what they hold. Releasing it first lets each of them have what another one leaves.
+  // All of these Services give up their addresses. Releasing them first lets each Service take an address that another
+  // one frees.
   for (const { key } of leaving) {
     turn.left.set(key, ledger.release(key))
     yield null
   }
-  // A retention that began only with the verdict would come too late for the Services that are decided earlier in this pass.
+  // Start retention now. Starting it with the result would be too late for Services that are processed earlier in this
+  // pass.
   for (const service of leaving) {
     if (ledger.promises.noteOf(service.key)?.state !== 'InUse') continue
     if (isLosingAddresses(ledger, service)) onLosing?.(service.key)
     yield null
   }
-  // Two that share an address and change their key together conflicted with each other before. Now both may stay.
+  // Two Services that share an address and change their sharing key together conflicted in the first attempt. Now both
+  // may keep it.
   const others = yield* keep(turn, leaving)
   onBooked?.()
   const newcomers = yield* welcome(turn, inOrder(others))
@@ -71,7 +84,9 @@ export function* convergeInSteps(
   for (const service of inOrder(turn.extending)) yield decided(turn, service, converge(ledger, service))
 }
 
-/** Whether the status of the Service has been cleared, or the Service can neither keep its addresses nor get others. */
+/**
+ * Returns whether the Service's status has been cleared, or the Service can neither keep its addresses nor get others.
+ */
 function isLosingAddresses(ledger: Ledger, service: Service): boolean {
   if (!hasAddress(service)) return true
   const request = requestOf(service, ledger)
@@ -79,13 +94,16 @@ function isLosingAddresses(ledger: Ledger, service: Service): boolean {
   return !kept && (settled || !allocate(ledger, request).ok)
 }
 
-/** Yields verdicts for Services that keep all they have and lack nothing. Returns those that may not keep it. */
+/**
+ * Yields results for Services that keep all their addresses and need no more. Returns the Services that cannot keep
+ * their addresses.
+ */
 function* keep(turn: Turn, services: readonly Service[]): Generator<ServedService, Service[]> {
   const { ledger, extending, left } = turn
   const others: Service[] = []
   for (const service of services) {
     if (!hasAddress(service)) {
-      others.push(service) // `serve` reviews it
+      others.push(service) // `serve` validates it later.
       continue
     }
     const request = requestOf(service, ledger)
@@ -104,7 +122,9 @@ function* keep(turn: Turn, services: readonly Service[]): Generator<ServedServic
   return others
 }
 
-/** Serves the Services that have a reservation, or can have their last address again. Returns the others. */
+/**
+ * Converges the Services that have a reservation or can reuse their previous address. Returns the remaining Services.
+ */
 function* welcome(turn: Turn, services: readonly Service[]): Generator<ServedService, Service[]> {
   const { ledger, extending } = turn
   const others: Service[] = []
@@ -121,7 +141,8 @@ function* welcome(turn: Turn, services: readonly Service[]): Generator<ServedSer
     else if (request && findLastAddresses(ledger, request)) displaced.push(service)
     else others.push(service)
   }
-  // A hint keeps these from their last addresses. It must not also let a newcomer take their place in the pool.
+  // An in-use hint blocks the previous addresses of these Services. They go first, so that the hint does not also cost
+  // them the pool's remaining capacity.
   for (const service of displaced) yield decided(turn, service, converge(ledger, service))
   return others
 }
@@ -131,12 +152,12 @@ function decided({ left }: Turn, service: Service, verdict: Verdict): [Service, 
   return [service, before.length === 0 ? verdict : { ...verdict, freed: [...new Set([...verdict.freed, ...before])] }]
 }
 
-/** By their last change: a Service that held an address before another one changed comes first. */
+/** Sorts Services by resourceVersion, so that a Service that had an address before another one changed comes first. */
 function byChange(services: Iterable<Service>): Service[] {
   return inOrder(services).toSorted((a, b) => compareVersions(a.version, b.version))
 }
 
-/** Services with addresses come first, because they have more. */
+/** Sorts Services by number of addresses (descending), then by age, then by key. */
 function inOrder(services: Iterable<Service>): Service[] {
   const ranked = Array.from(services, (service) => ({ service, count: countAddresses(service) }))
   ranked.sort(
@@ -150,14 +171,15 @@ function countAddresses({ ingress }: Service): number {
   return ingress.filter(({ ip }) => ip !== '').length
 }
 
-/** The result of one step: a Service with its verdict, or null if it has none yet. */
+/** Output of one convergence step: a Service with its result, or null if the step produced no result. */
 type ServedService = [Service, Verdict] | null
 
 /**
- * Assigns addresses to Services that have none. A Service that only prefers two families gets both if a pool has them,
- * but its verdict comes last: if another Service finds no first address meanwhile, every Service that only prefers two
- * families gives up its second address. None of `services`, which are served in their order, may hold anything in the
- * ledger.
+ * Assigns addresses, in the given order, to Services that have none. None of `services` may have an entry in the
+ * allocation table.
+ *
+ * A PreferDualStack Service gets both families if a pool has them, but its result is yielded last: if another Service
+ * finds no first address in the meantime, every PreferDualStack Service releases its second address.
  */
 function* serve(ledger: Ledger, services: readonly Service[]): Generator<ServedService> {
   const open: [Request, Verdict][] = []
@@ -175,7 +197,10 @@ function* serve(ledger: Ledger, services: readonly Service[]): Generator<ServedS
   else for (const [{ service }, verdict] of open) yield [service, verdict]
 }
 
-/** First addresses for all of these, then second ones for those that prefer two, while there are any. */
+/**
+ * Assigns a first address to each of these Services, then second addresses to PreferDualStack Services while any are
+ * left.
+ */
 function* share(ledger: Ledger, open: Iterable<[Request, Verdict]>): Generator<ServedService> {
   for (const [request] of open) {
     giveUpSecond(ledger, request)
@@ -192,7 +217,10 @@ function* share(ledger: Ledger, open: Iterable<[Request, Verdict]>): Generator<S
   for (const [request, first] of lacking) yield [request.service, complete(ledger, request, first)]
 }
 
-/** Reduces a Service that only prefers two families to the address that it wants most. Null for others. */
+/**
+ * Reduces the allocation of a PreferDualStack Service to its most preferred address, and returns it. Returns null for
+ * other Services.
+ */
 function giveUpSecond(ledger: Ledger, request: Request): Bid | null {
   const { service, terms } = request
   const lease = ledger.leaseOf(service.key)
@@ -205,7 +233,10 @@ function giveUpSecond(ledger: Ledger, request: Request): Bid | null {
   return bid
 }
 
-/** The verdict on a Service that has `first`. A second address comes from the same pool, if one is left. */
+/**
+ * Returns the result for a Service that has its first address, adding a second address from the same pool if one is
+ * free.
+ */
 function complete(ledger: Ledger, request: Request, { pool, ips: [first], terms }: Bid): Verdict {
   const second = first && ledger.firstUsable(pool, otherFamily(first.family), terms)
   const ips = [first, second].filter((ip) => !!ip).toSorted((a, b) => (a.family < b.family ? -1 : 1))

@@ -1,19 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Brings one Service to what its spec and the configuration ask for. The Service's own status says what it holds; the
- * ledger knows what others hold. In this order (review.ts decides rows 1 to 11, "clear" frees everything):
+ * Reconciles the addresses of one Service with its spec and the configuration, like MetalLB's convergeBalancer. The
+ * Service's status determines its current addresses, and the allocation table those of other Services. The rules apply
+ * in this order (review.ts implements rules 1 to 11; "clear" releases all addresses):
  *
- *  1 not of type LoadBalancer: clear          2 no pools: clear                3 no cluster IP: clear
- *  4 take the addresses of the status         5 RequireDualStack with fewer than two cluster IPs: clear
- *  6 none in the status: clear                7 families differ from those of the cluster IPs: clear
- *  8 not admitted any more: clear             9 another pool is requested: clear
- * 10 the request is invalid: say so, keep    11 other addresses are requested: clear
- * 12 PreferDualStack with one address: add one of the other family from the same pool
- * 13 none left: allocate, its last addresses first
+ *    1 The type is not LoadBalancer: clear.
+ *    2 There are no pools: clear.
+ *    3 There is no cluster IP: clear.
+ *    4 Read the addresses from the status.
+ *    5 RequireDualStack with fewer than two cluster IPs: clear.
+ *    6 The status has no address: clear.
+ *    7 The IP families differ from those of the cluster IPs: clear.
+ *    8 The addresses are no longer allowed: clear.
+ *    9 Another pool is requested: clear.
+ *   10 The request is invalid: report it, and keep the addresses.
+ *   11 Other addresses are requested: clear.
+ *   12 PreferDualStack with one address: add one of the other family from the same pool.
+ *   13 No address is left: allocate, preferring the previous addresses.
  *
- * Unlike in MetalLB, row 12 needs cluster IPs of both families and no requested addresses: otherwise the next
- * convergence would remove the second address again. Cluster IPs without a family (row 7) keep only addresses that row
- * 8 admits. Row 10 is also for an address of a GlobalService or a reservation, which the Service cannot have.
+ * Unlike in MetalLB, rule 12 requires cluster IPs of both families and no requested addresses; otherwise the next
+ * reconcile would remove the second address again. If the cluster IPs have no valid family (rule 7), the Service keeps
+ * only addresses that rule 8 allows. Rule 10 also covers an address of a GlobalService or a reservation that the
+ * Service cannot get.
  */
 
 import { formatIp, type Ip, otherFamily } from '../lib/ip.ts'
@@ -30,37 +38,48 @@ import type { Request } from './request-types.ts'
 import { allocationFailed, normal, type Review, review, type ServiceEvent, warning } from './review.ts'
 import { isServedBy, sentenceAbout, type Taken } from './taken.ts'
 
-/** The annotation with the pool of a lease. It is written together with the addresses. */
+/**
+ * Service annotation that names the pool of the allocated addresses. The controller writes it together with the
+ * addresses.
+ */
 export const ALLOCATED_FROM_POOL = PREFIX + WRITTEN
 
+/** Result of reconciling the addresses of one Service. */
 export type Verdict = Readonly<{
-  /** What the Service holds now. */
+  /** The Service's allocation after reconciling, or null if it has no address. */
   lease: Lease | null
-  /** Why the Service holds nothing, or why its request was not followed; null: there is no refusal. */
+  /** Why the Service has no address or its request was not honored, or null if there is no error. */
   refusal: Refusal | null
   events: readonly ServiceEvent[]
-  /** Pools where freed room could give this Service what it lacks. */
+  /** Pools in which freed capacity could give this Service a missing address. */
   waitsFor: readonly string[]
-  /** Pools where this decision freed room. */
+  /** Pools in which this reconcile freed capacity. */
   freed: readonly string[]
 }>
 
 /**
- * The verdict on a Service that waits for an address before the first valid configuration; `obstacle` is what prevents
- * one. Null for a Service that holds addresses or wants none: it stays as it is until then.
+ * Returns the result for a Service that needs an address before the first valid configuration exists. `blockingError`
+ * is the error that prevents one. Returns null for a Service that has addresses or needs none; it stays unchanged until
+ * then.
  */
 export function postpone({ key, type, ingress }: Service, obstacle: string): Verdict | null {
   if (type !== 'LoadBalancer' || ingress.length > 0) return null
   return { lease: null, ...refused(key, notConfigured(obstacle)), waitsFor: [], freed: [] }
 }
 
-/** Decides on a Service and books the result. Needs a valid configuration. */
+/**
+ * Reconciles the addresses of one Service and records the result in the allocation table. Requires a valid
+ * configuration.
+ */
 export function converge(ledger: Ledger, service: Service): Verdict {
   const request = requestOf(service, ledger)
   return settle(ledger, request, review(ledger, request))
 }
 
-/** Applies a review that was just made on the same ledger, and then rows 12 and 13. */
+/**
+ * Applies a validation result that was just computed on the same allocation table, and then allocates missing addresses
+ * (rules 12 and 13).
+ */
 export function settle(
   ledger: Ledger,
   request: Request,
@@ -79,7 +98,10 @@ export function settle(
   }
 }
 
-/** Claims the addresses. In a move, the other Service loses them in the same step. Returns the pools where room was freed. */
+/**
+ * Records the candidate's addresses for the Service. If a reservation moves them, the source Service loses them in the
+ * same step. Returns the pools in which capacity was freed.
+ */
 function book(ledger: Ledger, request: Request, bid: Bid): readonly string[] {
   return [...ledger.release(leavingFor(ledger, request, bid.ips)), ...ledger.claim(request.service.key, bid)]
 }
@@ -91,12 +113,15 @@ function complete(ledger: Ledger, request: Request, kept: Bid | null): Step {
   return lacksSecond(request, kept) ? addSecond(ledger, request, kept) : { events: [], refusal: null, waitsFor: [] }
 }
 
-/** Whether row 12 applies to a Service that keeps these addresses. */
+/**
+ * Returns whether a PreferDualStack Service that keeps these addresses should get an address of the other family (rule
+ * 12).
+ */
 export function lacksSecond(request: Request, kept: Bid): boolean {
   return kept.ips.length === 1 && prefersTwo(request)
 }
 
-/** Whether the Service would like an address of each family, and accepts a single one. */
+/** Returns whether the Service wants an automatically chosen address of each IP family but accepts a single address. */
 export function prefersTwo({ service, stack, wanted }: Request): boolean {
   const isFree = wanted.ok && wanted.ips.length === 0
   return isFree && stack === 'dual' && service.ipFamilyPolicy === 'PreferDualStack'
@@ -135,9 +160,9 @@ function allocateAnew(ledger: Ledger, request: Request): Step {
   return { events, refusal: null, waitsFor: secondFrom(ledger, request, found.bid) }
 }
 
-/** The warning for a Service that has just got these addresses, if something else has one of them. */
+/** Returns a warning if a node, gateway or other host uses one of the addresses that the Service was just assigned. */
 function ofTaken(ledger: Ledger, { service, wanted }: Request, ips: readonly Ip[]): readonly ServiceEvent[] {
-  // Proxy ARP answers for any address, so a weak hint is no reason to ask for another one.
+  // Proxy ARP replies for any address, so a weak hint is no reason to request another address.
   const isRelevant = (one: Taken) => !isServedBy(one, service) && (isOpen(wanted) || !one.isWeak)
   const taken = ips.flatMap((ip) => ledger.takenAt(ip) ?? []).filter(isRelevant)
   if (taken.length === 0) return []
@@ -149,7 +174,9 @@ function refused(key: string, refusal: Refusal): Pick<Verdict, 'events' | 'refus
   return { events: [allocationFailed(key, refusal)], refusal }
 }
 
-/** The pool that may get room for the second address of a Service that could have one, as a list. */
+/**
+ * Returns the pool in which freed capacity could give the Service its second address, as a list of zero or one names.
+ */
 function secondFrom(ledger: Ledger, request: Request, bid: Bid): readonly string[] {
   if (!lacksSecond(request, bid)) return []
   const { capacity } = ledger.fill(bid.pool, otherFamily(bid.ips[0]?.family ?? 'ipv4'))
@@ -157,8 +184,8 @@ function secondFrom(ledger: Ledger, request: Request, bid: Bid): readonly string
 }
 
 /**
- * Events about annotations: one for all unknown keys, which may be why the Service is refused; and one per older key,
- * if this verdict changes the Service.
+ * Returns warning events about annotations: one for all unknown keys, which may be the cause of an allocation error,
+ * and one per deprecated key if this result changes the Service.
  */
 function remarks(service: Service, { lease, refusal }: Pick<Verdict, 'lease' | 'refusal'>): readonly ServiceEvent[] {
   const isChanged = !isWritten(service, lease)
@@ -169,7 +196,7 @@ function remarks(service: Service, { lease, refusal }: Pick<Verdict, 'lease' | '
   return unknown.length === 0 ? deprecated : [...deprecated, warning('unknownAnnotation', join(unknown, ' '))]
 }
 
-/** Whether the Service already has the addresses and the pool of the lease. */
+/** Returns whether the Service's status and pool annotation already match the allocation. */
 export function isWritten({ ingress, annotations }: Service, lease: Lease | null): boolean {
   const ips = lease?.ips ?? []
   return (
@@ -179,7 +206,9 @@ export function isWritten({ ingress, annotations }: Service, lease: Lease | null
   )
 }
 
-/** The Service with these addresses and this pool, for the next decision. */
+/**
+ * Returns a copy of the Service with these status addresses and this pool annotation, as input for the next reconcile.
+ */
 export function withHolding(
   service: Service,
   { ips, pool }: Readonly<{ ips: readonly string[]; pool: string | null }>,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Decides whether an allocation has to wait until the first free addresses of its pool have been probed. */
+/** Defers an allocation until the first free addresses of its pool have been probed (duplicate address detection). */
 import { parseIp } from '../lib/ip.ts'
 import type { Service } from '../model/service.ts'
 import { addressesOf } from './address-lists.ts'
@@ -7,8 +7,9 @@ import type { Lease, Ledger } from './ledger.ts'
 import { isOpen, requestOf } from './request.ts'
 
 /**
- * Whether `lease`, which the ledger has just recorded for the Service, has an address that was chosen from a pool that is
- * being probed. A Service never waits for an address that it has or asks for, because no probe would change the result.
+ * Returns whether the allocation that was just recorded for the Service contains an address chosen from a pool that is
+ * being probed. A Service never waits for an address that it already has or requests, because no probe would change the
+ * result.
  */
 export function mustAwaitProbes(ledger: Ledger, service: Service, lease: Lease | null): boolean {
   if (ledger.probingPools.size === 0 || service.type !== 'LoadBalancer') return false
@@ -17,13 +18,14 @@ export function mustAwaitProbes(ledger: Ledger, service: Service, lease: Lease |
   const isChosen = lease
     ? isOpen(wanted) && ledger.probingPools.has(lease.pool) && lease.ips.some((ip) => !current.includes(ip))
     : reservation?.addresses.length === 0 && ledger.probingPools.has(reservation.pool)
-  // The status of a waiting Service still shows its old addresses, which must not belong to another Service meanwhile.
+  // The status of a deferred Service still shows its old addresses, which must not belong to another Service in the
+  // meantime.
   return isChosen && current.every((address) => lease?.ips.includes(address) || !ledger.isLeased(address))
 }
 
 /**
- * Takes the newly chosen addresses out of the lease again, and keeps those in the status of the Service from being given to
- * others. Returns the pools in which addresses became free.
+ * Removes the newly chosen addresses from a Service's allocation, and prevents the addresses in its status from being
+ * allocated to other Services. Returns the pools in which addresses became free.
  */
 export function undoAllocation(ledger: Ledger, service: Service, lease: Lease | null): readonly string[] {
   const current = addressesOf(service)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a host on the LAN or a single speaker says about addresses is unauthenticated. These tests compare an allocator that
- * has heard such hints with one that has the same history and has heard none.
+ * Reports about addresses from a host on the LAN or from a single speaker are unauthenticated. These tests compare an
+ * allocator that received such in-use hints with one that has the same history and received none.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -36,7 +36,10 @@ const services = fc
   })
   .map(({ name, families, annotations, port }) => service(name, { ...families, ...annotations, ...ports(port) }))
 
-/** A Service is applied, loses its address by a change of its type, or is deleted (a string). */
+/**
+ * Random histories. Each step applies a Service, changes its type so that it loses its address, or deletes it (a string
+ * key).
+ */
 const histories = fc.array(
   fc.oneof(
     { arbitrary: services, weight: 4 },
@@ -47,7 +50,7 @@ const histories = fc.array(
 )
 
 const someAddresses = fc.subarray([...INTERNAL, ...OTHERS], { maxLength: 4 })
-/** Every field of a ConfigurationState in which a speaker names addresses. */
+/** Random values for every ConfigurationState field in which a speaker reports addresses. */
 const hints = fc.record({
   answers: someAddresses,
   interfaces: someAddresses,
@@ -64,7 +67,7 @@ function play(keepMs: number, history: readonly (Service | string)[], taken: Tak
     if (typeof step === 'string') cluster.delete(step)
     else cluster.apply(step)
   }
-  // A Service that still waits would compete with the one under test.
+  // A Service that is still pending would compete with the one under test.
   for (const [key, { waitsFor }] of cluster.verdicts) if (waitsFor.length > 0) cluster.delete(key)
   return cluster
 }
@@ -74,7 +77,7 @@ function listRetained({ ledger }: Cluster, key: string): readonly string[] {
   return note?.state === 'Kept' ? note.addresses : []
 }
 
-test('Allocator: no hint changes the pool that a Service gets, or costs anyone a retained address', () => {
+test("Allocator never changes a Service's pool or reassigns a retained address because of an in-use hint", () => {
   const seen = { reordered: 0, waiting: 0, returned: 0 }
   const cases = fc.tuple(
     fc.constantFrom(0, HOUR_MS),
@@ -116,12 +119,12 @@ test('Allocator: no hint changes the pool that a Service gets, or costs anyone a
       for (const { key } of NAMES.map((name) => service(name))) {
         const spared: readonly string[] = listRetained(plain, key).filter((address) => !expected?.ips.includes(address))
         const lost: readonly string[] = spared.filter((address) => !listRetained(hinted, key).includes(address))
-        if (key !== next.key) assert.deepEqual(lost, [], `${key} keeps its retained addresses`)
+        if (key !== next.key) assert.deepEqual(lost, [], `${key} must keep its retained addresses`)
       }
       for (const address of retained.filter((one) => expected?.ips.includes(one))) {
         assert.ok(
           (actual?.ips ?? listRetained(hinted, next.key)).includes(address),
-          `${address} stays with ${next.key}`,
+          `${address} must stay with ${next.key}`,
         )
         seen.returned++
       }
@@ -129,7 +132,10 @@ test('Allocator: no hint changes the pool that a Service gets, or costs anyone a
         (one) => hinted.ledger.takenAt(parseIp(one) ?? assert.fail())?.by === 'gateway',
       ) ?? []) {
         const isShared = [...hinted.ledger.holdersOf(address)].length > 1
-        assert.ok(isShared || [...before, ...retained].includes(address), `the gateway ${address} is not allocated`)
+        assert.ok(
+          isShared || [...before, ...retained].includes(address),
+          `the gateway ${address} must not be allocated`,
+        )
       }
     },
   )
@@ -142,7 +148,7 @@ test('Allocator: no hint changes the pool that a Service gets, or costs anyone a
 
 const reportGateways = (...gateways: string[]) => takenAddresses(null, [{ prefix: '10.0.0.0/8', gateways }])
 
-test('Allocator: a Service waits while only reported gateways are left in its pool, until the report or the pool changes', () => {
+test('Allocator keeps a Service pending while only reported gateways are left in its pool, until the report or the pool changes', () => {
   const [internal, spare] = [pool('a', '192.0.2.1-192.0.2.2'), pool('b', '203.0.113.0/28')]
   const cluster = new Cluster([internal, spare])
   cluster.avoid(reportGateways('192.0.2.1', '192.0.2.2'))
@@ -158,7 +164,7 @@ test('Allocator: a Service waits while only reported gateways are left in its po
   assert.equal(cluster.ledger.leaseOf('default/second')?.pool, 'b')
 })
 
-test('Allocator: a hint about its last address does not put a Service behind an older one, and so into another pool', () => {
+test('Allocator keeps a Service in its pool ahead of an older Service despite a hint about its previous address', () => {
   const cluster = new Cluster(
     [pool('a', '192.0.2.1/32'), pool('b', '203.0.113.0/28')],
     [service('web', holds('192.0.2.1'))],

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Properties that hold after any history of Services and pools. */
+/** Property tests of invariants that hold after any history of Service and pool changes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
@@ -24,7 +24,7 @@ const ADDRESSES = [
   '2001:db8:1::/127',
   '203.0.113.7/32 2001:db8:2::/128 203.0.113.4/31',
 ]
-/** The usual value five times out of six. */
+/** Returns an arbitrary that produces `usual` five times out of six. */
 function mostly<T>(usual: T, ...others: T[]): fc.Arbitrary<T> {
   return fc.oneof({ weight: 5, arbitrary: fc.constant(usual) }, { weight: 1, arbitrary: fc.constantFrom(...others) })
 }
@@ -42,7 +42,7 @@ const aPool = fc.record({
   autoAssign: mostly(true, false),
   avoidBuggyIps: fc.boolean(),
 })
-/** Without duplicate names or addresses, as in every valid configuration. */
+/** Random pool lists without duplicate names or addresses, as in every valid configuration. */
 const somePools = fc
   .uniqueArray(aPool, { minLength: 1, maxLength: 4, size: 'max', selector: ({ addresses }) => addresses })
   .map((list) => [...new Map(list.map((fields) => [fields.name, fields])).values()])
@@ -107,7 +107,7 @@ const aHistory = fc.record({
   changes: fc.array(aChange, { minLength: 5, maxLength: 40, size: 'max' }),
 })
 
-/** Plays a history, and calls `check` after each change. */
+/** Applies a history to a new cluster, and calls `check` after each change. */
 function play({ pools, changes }: { pools: Pool[]; changes: Change[] }, check: (cluster: Cluster) => void): Cluster {
   const cluster = new Cluster(pools)
   for (const change of changes) {
@@ -122,7 +122,7 @@ function play({ pools, changes }: { pools: Pool[]; changes: Change[] }, check: (
 const leasesOf = (cluster: Cluster) =>
   [...cluster.services.keys()].map((key) => [key, cluster.ledger.leaseOf(key)] as const)
 
-/** The rules of sharing.ts, written a second time. */
+/** Independent reimplementation of the rules in sharing.ts. */
 const sharingKey = ({ annotations }: Service) => annotations['metallb.io/allow-shared-ip']
 const pods = (of: Service) => (of.externalTrafficPolicy === 'Local' ? `tier=${of.podSelector['tier']}` : '')
 
@@ -146,7 +146,7 @@ function assertSharing(cluster: Cluster): void {
   }
 }
 
-test('property: no address is held twice, except by Services that may share it', () => {
+test('property: Allocator assigns an address twice only to Services that may share it', () => {
   fc.assert(fc.property(aHistory, (history) => void play(history, assertSharing)))
 })
 
@@ -175,7 +175,7 @@ function assertPlaces({ ledger, services }: Cluster): void {
   }
 }
 
-test('property: every address is of one pool that is for the Service, usable, and of the right families', () => {
+test("property: every allocated address is assignable, has a matching IP family and is in the Service's pool", () => {
   fc.assert(fc.property(aHistory, (history) => void play(history, assertPlaces)))
 })
 
@@ -197,11 +197,11 @@ function assertCounters({ ledger, services }: Cluster): void {
   }
 }
 
-test('property: counters equal a recount', () => {
+test('property: pool counters equal a recount of the allocations', () => {
   fc.assert(fc.property(aHistory, (history) => void play(history, assertCounters)))
 })
 
-test('property: the next address is the one that a scan over all of them finds', () => {
+test('property: the first usable address equals the result of a linear scan', () => {
   const newcomer = aService.map((drawn) => ({ ...drawn, key: 'red/newcomer' }))
   fc.assert(
     fc.property(aHistory, newcomer, (history, asking) => {
@@ -221,7 +221,7 @@ test('property: the next address is the one that a scan over all of them finds',
   )
 })
 
-test('property: a restart, with the Services in any order, changes nothing at all', () => {
+test('property: a restart changes no allocation, regardless of the order of the Services', () => {
   fc.assert(
     fc.property(aHistory, fc.infiniteStream(fc.nat()), (history, dice) => {
       const before = play(history, () => {})
@@ -234,7 +234,7 @@ test('property: a restart, with the Services in any order, changes nothing at al
       assert.equal(verdicts.size, before.services.size)
       for (const [key, lease] of leasesOf(before)) {
         assert.deepEqual(verdicts.get(key)?.lease, lease, key)
-        // The code is not compared: with two requested addresses, the users of either may cause the refusal.
+        // The error code is not compared: with two requested addresses, the users of either one may cause the error.
         assert.equal(verdicts.get(key)?.refusal === null, before.verdicts.get(key)?.refusal === null, key)
       }
       assert.deepEqual(ledger.counters(), before.ledger.counters())
@@ -250,7 +250,7 @@ type Turn = Readonly<{
   last: ReadonlyMap<string, readonly string[]>
 }>
 
-/** Any history, and then several Services that change in one turn. */
+/** Applies a history, and then changes several Services in one pass. */
 function turnOf(history: Parameters<typeof play>[0], changed: readonly Service[]): Turn {
   const cluster = play(history, () => {})
   const before = new Map(cluster.services)
@@ -261,7 +261,7 @@ function turnOf(history: Parameters<typeof play>[0], changed: readonly Service[]
 const together = fc.uniqueArray(aService, { minLength: 2, maxLength: 6, selector: ({ key }) => key })
 const addressesOn = (holder: Service | undefined) => holder?.ingress.map(({ ip }) => ip) ?? []
 
-test('property: converging everything again changes nothing: whoever could be cured was woken', () => {
+test('property: a full resync changes nothing, because every pending Service that could be served was woken', () => {
   fc.assert(
     fc.property(aHistory, together, (history, changed) => {
       const { cluster } = turnOf(history, changed)
@@ -287,14 +287,14 @@ function assertKept({ before, cluster: { ledger, services } }: Turn): void {
   }
 }
 
-test('property: what a Service may have is lost in a turn only to one that held it, too', () => {
+test('property: a Service loses a valid address in a pass only to another Service that also had it', () => {
   fc.assert(
     fc.property(aHistory, together, (history, changed) => assertKept(turnOf(history, changed))),
     { numRuns: 2000 },
   )
 })
 
-test('property: who does not change while no controller leads keeps all addresses, whatever others ask for', () => {
+test('property: a Service that is unchanged while there is no leader keeps its addresses, whatever others request', () => {
   fc.assert(
     fc.property(aHistory, together, (history, changed) => {
       const { ledger, services } = play(history, () => {})
@@ -313,7 +313,10 @@ test('property: who does not change while no controller leads keeps all addresse
   )
 })
 
-/** The address that a Service got in this turn and could do without, because it prefers two families and has one. Its last ones are its own. */
+/**
+ * Returns the optional second address that a PreferDualStack Service got in this pass. Its previous addresses are not
+ * considered optional.
+ */
 function secondOf(holder: Service, { before, last, cluster: { ledger } }: Turn): string | undefined {
   const { ips = [] } = ledger.leaseOf(holder.key) ?? {}
   const { wanted } = requestOf(holder)
@@ -336,26 +339,30 @@ function assertFirst(turn: Turn): void {
     const bid = { pool: lease.pool, ips: lease.ips.flatMap((ip) => parseIp(ip) ?? []), terms: termsOf(holder) }
     ledger.claim(key, { ...bid, ips: bid.ips.filter((ip) => formatIp(ip) !== second) })
     for (const other of waiting) {
-      assert.ok(!allocate(ledger, requestOf(other)).ok, `${other.key} could have ${second}, the second of ${key}`)
+      assert.ok(
+        !allocate(ledger, requestOf(other)).ok,
+        `${other.key} could have had ${second}, the second address of ${key}`,
+      )
     }
     ledger.claim(key, bid)
   }
 }
 
-test('property: nobody waits for a first address that somebody got as a second one in the same turn', () => {
+test('property: no Service waits for a first address that another Service got as a second address in the same pass', () => {
   fc.assert(
     fc.property(aHistory, together, (history, changed) => assertFirst(turnOf(history, changed))),
     { numRuns: 500 },
   )
 })
 
-// test/failures/address-histories.test.ts plays 10,000.
-test('histories: beside a greedy neighbour and with dying leaders, no kept or reserved address goes elsewhere', () => {
+// test/failures/address-histories.test.ts runs 10,000 histories.
+test('property: retained and reserved addresses stay with their owners despite a greedy tenant and leader crashes', () => {
   const tally = playStaying(Number(process.env['FUZZ_RUNS'] ?? 500))
-  for (const [what, count] of Object.entries(tally)) assert.ok(count >= 50, `only ${count} times ${what}`)
+  for (const [what, count] of Object.entries(tally))
+    assert.ok(count >= 50, `the histories covered ${what} only ${count} times`)
 })
 
-/** Every address that the pool may assign, in the order of the spec. */
+/** Returns every address that the pool may assign, in the order of its spec. */
 function addressesOf(ledger: Ledger, name: string) {
   const { blocks = [], avoidBuggyIps } = ledger.pools.find((one) => one.name === name) ?? {}
   const ips = blocks.flatMap(({ range: { family, first, last } }) =>

@@ -32,7 +32,7 @@ function createAllocator(pools: readonly Pool[]) {
     services.delete(`default/${name}`)
     allocator.gone(`default/${name}`)
   }
-  /** A different host answers for each of these addresses. */
+  /** Reports a probe reply from a different host for each of these addresses. */
   const answerFor = (...addresses: readonly string[]) => {
     const answers = addresses.map((address, at) => ({ address, mac: `02:00:00:00:00:0${at}` }))
     allocator.avoid(takenAddresses(null, [], { answers }))
@@ -40,13 +40,13 @@ function createAllocator(pools: readonly Pool[]) {
   return { allocator, reconcile, apply, remove, answerFor }
 }
 
-test('Allocator: probe answers for all addresses of a pool change neither the pool nor the order', () => {
+test('Allocator changes neither pool nor order when all addresses of a pool replied to probes', () => {
   const { apply, answerFor } = createAllocator([INTERNAL, PUBLIC])
   answerFor('192.0.2.1', '192.0.2.2', '192.0.2.3')
   assert.deepEqual(apply(service('a'), service('b')), ['a=192.0.2.1', 'b=192.0.2.2'])
 })
 
-test('Allocator: probe answers do not make it give away a retained address', () => {
+test('Allocator does not reassign a retained address because of probe replies', () => {
   const { apply, remove, answerFor } = createAllocator([pool('lan', THREE, { keepMs: 60_000 })])
   apply(service('old'))
   remove('old')
@@ -55,7 +55,7 @@ test('Allocator: probe answers do not make it give away a retained address', () 
   assert.deepEqual(apply(service('old')), ['old=192.0.2.1'])
 })
 
-test('Allocator: a Service whose last address is answered for gets another one of the same pool', () => {
+test("Allocator assigns another address of the same pool when a Service's previous address replied to a probe", () => {
   const { allocator, apply, answerFor } = createAllocator([PUBLIC])
   apply(service('web', { type: 'ClusterIP', ...holds('203.0.113.0') }))
   allocator.configure({ pools: [INTERNAL, PUBLIC], heldPools: [] }, '')
@@ -63,7 +63,7 @@ test('Allocator: a Service whose last address is answered for gets another one o
   assert.deepEqual(apply(service('web')), ['web=203.0.113.1'])
 })
 
-test('Allocator: probe answers for all addresses do not leave a reservation without an address', () => {
+test('Allocator assigns a reservation an address even if all addresses replied to probes', () => {
   const { allocator, reconcile, answerFor } = createAllocator([pool('lan', THREE)])
   answerFor('192.0.2.1', '192.0.2.2', '192.0.2.3')
   allocator.reservations.set('r', reservation('r', '', { pool: 'lan' }))
@@ -71,13 +71,13 @@ test('Allocator: probe answers for all addresses do not leave a reservation with
   assert.deepEqual(allocator.reservations.stateOf('r')?.addresses, ['192.0.2.1'])
 })
 
-test('Allocator: a dual-stack Service gets the free IPv6 address before one that answered', () => {
+test('Allocator gives a dual-stack Service free addresses before addresses that replied to probes', () => {
   const { apply, answerFor } = createAllocator([pool('lan', `${THREE} 2001:db8::1-2001:db8::2`)])
   answerFor('192.0.2.1', '2001:db8::1')
   assert.deepEqual(apply(service('web', dual)), ['web=192.0.2.2,2001:db8::2'])
 })
 
-test('Allocator: behind proxy ARP, the address for which another host answers is given last', () => {
+test('Allocator prefers addresses behind proxy ARP over an address for which another host replied', () => {
   const { allocator, apply } = createAllocator([pool('lan', '192.0.2.1-192.0.2.5')])
   const byProxy = [2, 3, 4, 5].map((host) => ({ address: `192.0.2.${host}`, mac: '02:00:00:00:00:fe' }))
   const answers = [{ address: '192.0.2.1', mac: '02:00:00:00:00:01' }, ...byProxy]
@@ -85,13 +85,13 @@ test('Allocator: behind proxy ARP, the address for which another host answers is
   assert.deepEqual(apply(service('web')), ['web=192.0.2.2'])
 })
 
-test('Allocator: an address on an interface of a node is given last', () => {
+test("Allocator assigns an address that is on a node's interface last", () => {
   const { allocator, apply } = createAllocator([pool('lan', '192.0.2.1-192.0.2.2')])
   allocator.avoid(takenAddresses(null, [], { interfaces: [['a', [{ address: '192.0.2.1', interface: 'lo' }]]] }))
   assert.deepEqual(apply(service('a'), service('b')), ['a=192.0.2.2', 'b=192.0.2.1'])
 })
 
-test('Allocator: the address of a BGPPeer is given only on request, and is an error unless the Service is the peer', () => {
+test("Allocator assigns a BGPPeer's address only on request, which is an error unless the Service is that peer", () => {
   const { allocator, apply } = createAllocator([pool('lan', '192.0.2.1-192.0.2.2')])
   const peers = [{ name: 'tor', address: parseIp('192.0.2.1') ?? null, port: 179 }]
   const taken = takenAddresses({ nodes: new Map(), peers })
@@ -102,7 +102,7 @@ test('Allocator: the address of a BGPPeer is given only on request, and is an er
   assert.equal(wronglyHeld(service('c', { ...holds('192.0.2.1'), ...ports('TCP/179') }), taken), undefined)
 })
 
-test('Allocator.awaitProbes: only a Service that needs a free address of that pool waits, and it stays with the pool', () => {
+test('Allocator.setProbingPools defers only Services that need a free address of a probed pool, and keeps them in that pool', () => {
   const { allocator, reconcile, apply, answerFor } = createAllocator([INTERNAL, PUBLIC])
   allocator.awaitProbes(new Set(['internal']))
   const others = [
@@ -117,7 +117,7 @@ test('Allocator.awaitProbes: only a Service that needs a free address of that po
   assert.deepEqual(reconcile(), ['web=192.0.2.2'])
 })
 
-test('Allocator.awaitProbes: a Service that waited for a full pool waits on when the pool grows', () => {
+test('Allocator.setProbingPools defers a pending Service when its exhausted pool grows', () => {
   const { allocator, reconcile, apply } = createAllocator([pool('lan', '192.0.2.1/32')])
   assert.deepEqual(apply(service('a'), service('b')), ['a=192.0.2.1', 'b='])
   allocator.awaitProbes(new Set(['lan']))
@@ -127,7 +127,7 @@ test('Allocator.awaitProbes: a Service that waited for a full pool waits on when
   assert.deepEqual(reconcile(), ['b=192.0.2.2'])
 })
 
-test('Allocator.awaitProbes: the old address of a Service that changes its pool is not given away while it waits', () => {
+test('Allocator.setProbingPools protects the old address of a deferred Service that changes its pool', () => {
   const { allocator, reconcile, apply } = createAllocator([INTERNAL, PUBLIC])
   allocator.awaitProbes(new Set(['internal']))
   assert.deepEqual(apply(service('web', { ...holds('203.0.113.0'), ...asks({ 'address-pool': 'internal' }) })), [])
@@ -137,7 +137,7 @@ test('Allocator.awaitProbes: the old address of a Service that changes its pool 
   assert.deepEqual(apply(service('other/last')), ['last=203.0.113.0'])
 })
 
-test('Allocator.awaitProbes: a reservation and its Service get their address after the probes', () => {
+test('Allocator.setProbingPools defers a reservation and its Service until probing ends', () => {
   const { allocator, reconcile, apply, answerFor } = createAllocator([pool('lan', THREE)])
   allocator.awaitProbes(new Set(['lan']))
   allocator.reservations.set('r', reservation('r', '', { pool: 'lan', service: 'default/web' }))
@@ -147,7 +147,7 @@ test('Allocator.awaitProbes: a reservation and its Service get their address aft
   assert.deepEqual(new Set(reconcile()), new Set(['web=192.0.2.2']))
 })
 
-test('Allocator.awaitProbes: Services get their last addresses back from a renamed pool', () => {
+test('Allocator.setProbingPools lets Services reuse their previous addresses from a renamed pool', () => {
   const { allocator, reconcile, apply } = createAllocator([pool('old', '192.0.2.5-192.0.2.9')])
   apply(service('a'), service('b'))
   allocator.configure({ pools: [], heldPools: [] }, '')

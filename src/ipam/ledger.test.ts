@@ -8,23 +8,34 @@ import { type Lease, Ledger } from './ledger.ts'
 
 const both = pool('a', '192.0.2.0/30 2001:db8::/126')
 
-/** A dual-stack Service holds the first address of each family. Expected: the pool of its lease after the change. */
+/**
+ * In each case, a dual-stack Service has the first address of each family. The last field is the pool of its allocation
+ * after the change.
+ */
 const CHANGES: [name: string, pools: Pool[], lease: Lease['pool'] | null][] = [
-  ['nothing changed', [both], 'a'],
-  ['the pool has another name', [pool('b', '192.0.2.0/30 2001:db8::/126')], 'b'],
-  ['the pool has grown', [pool('a', '10.0.0.0/8 192.0.2.0/24 2001:db8::/64')], 'a'],
-  ['the blocks have changed places', [pool('a', '2001:db8::/126 192.0.2.0/30')], 'a'],
-  ['another pool came before', [pool('0', '198.51.100.0/24'), both], 'a'],
-  ['autoAssign is off', [{ ...both, autoAssign: false }], 'a'],
-  ['the pool is gone', [pool('b', '198.51.100.0/24')], null],
-  ['no pool is left', [], null],
-  ['one family is gone', [pool('a', '192.0.2.0/30')], null],
-  ['the pool shrank past an address', [pool('a', '192.0.2.1-192.0.2.3 2001:db8::/126')], null],
-  ['the families are in two pools now', [pool('a', '192.0.2.0/30'), pool('b', '2001:db8::/126')], null],
-  ['.0 is avoided now', [{ ...both, avoidBuggyIps: true }], null],
+  ['keeps an allocation when nothing changed', [both], 'a'],
+  ['keeps an allocation when its pool is renamed', [pool('b', '192.0.2.0/30 2001:db8::/126')], 'b'],
+  ['keeps an allocation when its pool grows', [pool('a', '10.0.0.0/8 192.0.2.0/24 2001:db8::/64')], 'a'],
+  ["keeps an allocation when the pool's ranges are reordered", [pool('a', '2001:db8::/126 192.0.2.0/30')], 'a'],
+  ['keeps an allocation when a pool that sorts earlier is added', [pool('0', '198.51.100.0/24'), both], 'a'],
+  ['keeps an allocation when autoAssign is turned off', [{ ...both, autoAssign: false }], 'a'],
+  ['drops an allocation when its pool is deleted', [pool('b', '198.51.100.0/24')], null],
+  ['drops an allocation when no pool is left', [], null],
+  ['drops an allocation when the pool loses an IP family', [pool('a', '192.0.2.0/30')], null],
+  [
+    'drops an allocation when the pool shrinks past one of its addresses',
+    [pool('a', '192.0.2.1-192.0.2.3 2001:db8::/126')],
+    null,
+  ],
+  [
+    'drops an allocation whose addresses are now in two pools',
+    [pool('a', '192.0.2.0/30'), pool('b', '2001:db8::/126')],
+    null,
+  ],
+  ['drops an allocation of .0 when avoidBuggyIPs is turned on', [{ ...both, avoidBuggyIps: true }], null],
 ]
 for (const [name, pools, home] of CHANGES) {
-  test(`new pools: ${name}`, () => {
+  test(`AllocationTable.setPools ${name}`, () => {
     const ledger = new Ledger([both])
     converge(ledger, service('web', dual))
     ledger.setPools(pools)
@@ -38,7 +49,7 @@ for (const [name, pools, home] of CHANGES) {
   })
 }
 
-test('counters: by name, a shared address once, unbounded IPv6 minus what is assigned', () => {
+test('AllocationTable.getCounters sorts by name, counts a shared address once and subtracts from an unbounded IPv6 capacity', () => {
   const ledger = new Ledger([pool('b', '2001:db8::/64'), pool('a', '192.0.2.0/30')])
   const shared = asks({ 'allow-shared-ip': 'k' })
   converge(ledger, service('one', shared))
@@ -54,12 +65,12 @@ test('counters: by name, a shared address once, unbounded IPv6 minus what is ass
   assert.equal(ledger.counters()[0]?.assignedIPv4, 0n)
 })
 
-test('releasing what holds nothing frees nothing', () => {
+test('AllocationTable.release frees nothing for a Service without an allocation', () => {
   assert.deepEqual(new Ledger([both]).release('default/web'), [])
   assert.equal(new Ledger([both]).leaseOf('default/web'), null)
 })
 
-test('claiming past the sharing check is a bug', () => {
+test('AllocationTable.claim throws on a sharing conflict or an unknown pool', () => {
   const ledger = new Ledger([both])
   const given = converge(ledger, service('web')).lease
   assert.ok(given)

@@ -12,47 +12,55 @@ import { Room } from './room.ts'
 import type { SharingConflict, Terms } from './sharing.ts'
 import { isUnauthenticated, type Taken, type TakenAddresses } from './taken.ts'
 
-/** The addresses of a Service, in canonical text and in the order of their assignment, all from one pool. */
+/** Addresses allocated to a Service, in canonical form and in order of assignment. All come from one pool. */
 export type Lease = Readonly<{ pool: string; ips: readonly string[] }>
 
+/** Numbers of assigned and available addresses of one pool, as in the status of an IPAddressPool. */
 export type PoolCounters = Readonly<{
   name: string
   assignedIPv4: bigint
   availableIPv4: bigint
   assignedIPv6: bigint
-  /** 9223372036854775807 minus the assigned ones if the pool is unbounded. */
+  /** For an unbounded pool, this is 9223372036854775807 minus the number of assigned addresses. */
   availableIPv6: bigint
 }>
 
-/** Addresses of one pool for a Service, and the terms under which it shares them. */
+/** Addresses of one pool that are proposed for a Service, with the Service's sharing parameters. */
 export type Bid = Readonly<{ pool: string; ips: readonly Ip[]; terms: Terms }>
 
 type Rooms = Readonly<{ pool: Pool; ipv4: Room; ipv6: Room }>
 type Holding = Readonly<{ lease: Lease; ips: readonly Ip[]; terms: Terms }>
 
 /**
- * Records which Service holds which address. A ledger only books: review.ts and allocate.ts decide what a Service may
- * have. It has no clock and no I/O, and does not remember refusals. After a restart it is rebuilt from the status of
- * the Services. Every call except `setPools`, `setTaken` and `counters` costs O(log n) in the number of Services.
+ * Records which Service has which address. The table only stores state; review.ts and allocate.ts decide what a Service
+ * may have. It uses no clock and no I/O, and does not store allocation errors. After a restart it is rebuilt from the
+ * status of the Services. Every call except `setPools`, `setExcluded` and `getCounters` costs O(log n) in the number of
+ * Services.
  */
 export class Ledger {
   #pools: readonly Pool[] = []
-  /** The pools whose changes `error` holds back, as their objects are now and with nothing in use. */
+  /**
+   * Set while the configuration error `error` blocks pool changes. `pending` is an empty table over the latest specs of
+   * the affected pools.
+   */
   heldBack: Readonly<{ later: Ledger; error: string }> | null = null
-  /** The names of the pools whose first free addresses are being probed. Nothing is chosen from them meanwhile. */
+  /** Names of the pools whose first free addresses are being probed. No address is chosen from them in the meantime. */
   probingPools: ReadonlySet<string> = new Set()
   #index = new PoolIndex([])
   #rooms: ReadonlyMap<string, Rooms> = new Map()
   #holdings = new Map<string, Holding>()
-  /** Also addresses of no pool: a later pool may have them. */
+  /**
+   * Addresses in a Service status that have no allocation. Includes addresses outside all pools, because a later pool
+   * may contain them.
+   */
   readonly #reserved = new AddressLists()
   /**
-   * The addresses that another program wrote into the status of a Service: all of a Service of another class, and those that
-   * appeared while this ledger was in charge. Such a status gives no right to a reserved or retained address.
+   * Addresses that another controller wrote into a Service status: all addresses of foreign-class Services, and those
+   * that appeared while this table was authoritative. They give no right to a reserved or retained address.
    */
   readonly writtenByOthers = new AddressLists()
   #taken: TakenAddresses = new Map()
-  /** Also of addresses of no pool. */
+  /** Reservations and retention records, including those of addresses outside all pools. */
   readonly promises = new Promises((address) => this.#mark(address))
 
   constructor(pools: readonly Pool[]) {
@@ -60,8 +68,8 @@ export class Ledger {
   }
 
   /**
-   * Sets a new configuration. Leases whose addresses are no longer in one pool are dropped. If the pool has another
-   * name now, the lease belongs to that one. Whether a Service may stay there is decided when it is next converged.
+   * Replaces the pools. Drops allocations whose addresses are no longer in a single pool, and moves allocations of a
+   * renamed pool to the new name. Whether a Service may stay in its pool is decided when it is next converged.
    */
   setPools(pools: readonly Pool[]): void {
     this.#pools = pools.toSorted((a, b) => (a.name < b.name ? -1 : 1))
@@ -81,7 +89,10 @@ export class Ledger {
     this.promises.remarkAll()
   }
 
-  /** Sets all addresses that something else than a Service has. Leases stay. Returns the pools where room was freed. */
+  /**
+   * Sets all addresses that are in use by hosts other than Services. Existing allocations are unchanged. Returns the
+   * pools in which capacity was freed.
+   */
   setTaken(taken: TakenAddresses): readonly string[] {
     const before = this.#taken
     if (taken === before) return []
@@ -91,23 +102,25 @@ export class Ledger {
     return [...changed].flatMap(([address]) => this.#mark(address))
   }
 
-  /** Who else than a Service has the address. */
+  /** Returns the node, gateway or other host that uses the address, if any. */
   takenAt(ip: Ip): Taken | undefined {
     return this.#taken.get(formatIp(ip))
   }
 
-  /** Returns the pool of the address, as a list. */
+  /**
+   * Recomputes whether the address is excluded, reserved or retained. Returns its pool as a list of zero or one names.
+   */
   #mark(address: string): readonly string[] {
     const placed = this.#placed([address])
     const taken = this.#taken.get(address)
-    // A reserved or kept address stays so, whatever a hint says.
+    // An unauthenticated hint does not override a reservation or a retention.
     const promised = taken && !isUnauthenticated(taken) ? undefined : this.promises.at(address)
     for (const { room, bits } of placed)
       room.mark(bits, promised ? { ...promised, ip: { family: room.family, bits } } : taken)
     return placed.map(({ pool }) => pool)
   }
 
-  /** Sorted by name. */
+  /** The active pools, sorted by name. */
   get pools(): readonly Pool[] {
     return this.#pools
   }
@@ -116,12 +129,15 @@ export class Ledger {
     return this.#rooms.get(name)?.pool
   }
 
-  /** The pools that a Service means by this name: the pool itself, then its partners. Empty: there is no such pool. */
+  /**
+   * Returns the pools that a requested pool name refers to: the pool itself, then the pools that it overlaps through
+   * metallb.io/replaces. Returns an empty list for an unknown name.
+   */
   meantBy(name: string): readonly Pool[] {
     return [name, ...(this.pool(name)?.partners ?? [])].flatMap((one) => this.pool(one) ?? [])
   }
 
-  /** Whether a Service that names the pool `asked` may have addresses of `pool`. */
+  /** Returns whether a Service that requests `requestedPool` may have addresses of `pool`. */
   means(asked: string, pool: string): boolean {
     return this.meantBy(asked).some(({ name }) => name === pool)
   }
@@ -134,7 +150,10 @@ export class Ledger {
     return this.#holdings.get(service)?.lease ?? null
   }
 
-  /** Why the other users of these addresses do not share them with `service` when `leaving` has left; null: they do. */
+  /**
+   * Returns the sharing conflict between the candidate and the other users of its addresses, ignoring the Service
+   * `leaving`. Returns null if there is no conflict.
+   */
   conflict(service: string, { pool, ips, terms }: Bid, leaving = ''): (SharingConflict & { ip: Ip }) | null {
     const rooms = this.#roomsOf(pool)
     for (const ip of ips) {
@@ -144,51 +163,66 @@ export class Ledger {
     return null
   }
 
-  /** The first address of the pool, in the order of its spec, that a Service without one can have. */
+  /**
+   * Returns the first address of the pool, in spec order, that a Service without an address can get, or null if there
+   * is none.
+   */
   firstUsable(pool: string, family: Family, terms: Terms): Ip | null {
     const ip = this.findCandidate(pool, family, terms)
     return ip && !this.isWithheldByReport(ip) ? ip : null
   }
 
-  /** Like `firstUsable`, but may return an address that `isWithheldByReport`. Pools are compared by this. */
+  /**
+   * Returns the first usable address of the pool, even if a speaker's report withholds it (see `isWithheldByReport`).
+   * Pool selection uses this method.
+   */
   findCandidate(pool: string, family: Family, terms: Terms): Ip | null {
     return this.#roomsOf(pool)[family].firstUsable(terms)
   }
 
-  /** Whether a speaker reports the address as that of a gateway or the like, and no Service has it already. */
+  /** Returns whether a speaker reports the address as infrastructure, such as a gateway, and no Service has it yet. */
   isWithheldByReport(ip: Ip): boolean {
     return this.takenAt(ip)?.isReported === true && !this.isLeased(formatIp(ip))
   }
 
-  /** How much the bid would harm the owners of retained addresses, only for comparison. 0: none of its addresses is retained. */
+  /**
+   * Returns the relative cost of the candidate to the owners of retained addresses. The value is only meaningful for
+   * comparison, and is 0 if none of the addresses is retained.
+   */
   measureReassignment({ pool, ips, terms }: Bid): number {
     const rooms = this.#roomsOf(pool)
     return Math.max(0, ...ips.map(({ family, bits }) => rooms[family].measureReassignment(bits, terms.namespace)))
   }
 
-  /** The addresses of the pool that nothing has, in the order in which they are given. Read only as many as needed. */
+  /** Yields the free addresses of the pool in allocation order. Consume only as many as needed. */
   freeIn(pool: string, family: Family): Generator<Ip> {
     return this.#roomsOf(pool)[family].free()
   }
 
-  /** The first address of the pool that no Service uses or has a claim to. Addresses with a hint come last. */
+  /**
+   * Returns the first address of the pool that is neither allocated, reserved nor retained. Addresses with an in-use
+   * hint come last.
+   */
   findUnclaimed(pool: string, family: Family): Ip | null {
     return this.#roomsOf(pool)[family].findUnclaimed()
   }
 
-  /** An address of the pool that others share under the same key, whether or not on these terms; null: there is none. */
+  /**
+   * Returns an address of the pool that other Services use with the same sharing key, even if their backends or ports
+   * conflict. Returns null if there is none.
+   */
   firstUnderKey(pool: string, family: Family, terms: Terms): Ip | null {
     return this.#roomsOf(pool)[family].firstUnderKey(terms)
   }
 
-  /** How many addresses of one family are assigned, withheld or kept, and how many the pool has. */
+  /** Returns the capacity of one IP family of a pool, and its numbers of assigned, withheld and retained addresses. */
   fill(pool: string, family: Family): Pick<Room, 'assigned' | 'capacity' | 'withheld' | 'firstWithheld' | 'kept'> {
     return this.#roomsOf(pool)[family]
   }
 
   /**
-   * Makes exactly these addresses the lease of `service`, whatever it held before. The caller has checked that they are
-   * in the pool and free of conflicts. Returns the pools where room was freed.
+   * Replaces the allocation of `service` with exactly the candidate's addresses. The caller must have checked that they
+   * are in the pool and free of conflicts. Returns the pools in which capacity was freed.
    */
   claim(service: string, bid: Bid): readonly string[] {
     const before = this.#holdings.get(service)
@@ -199,14 +233,17 @@ export class Ledger {
     return freed
   }
 
-  /** The pools where room would be freed if `bid` became the lease of `service`; null: if it gave up all it holds. */
+  /**
+   * Returns the pools in which capacity would be freed if `candidate` replaced the allocation of `service`. A null
+   * candidate stands for releasing the allocation.
+   */
   roomLeftBy(service: string, bid: Bid | null): readonly string[] {
     const holding = this.#holdings.get(service)
     if (!holding) return []
     return bid ? roomLeftBy(holding, bid) : [holding.lease.pool]
   }
 
-  /** Ends the lease of `service`, if any. Returns the pools where room was freed. */
+  /** Releases the allocation of `service`, if any. Returns the pools in which capacity was freed. */
   release(service: string): readonly string[] {
     const holding = this.#holdings.get(service)
     if (!holding) return []
@@ -215,8 +252,9 @@ export class Ledger {
   }
 
   /**
-   * Sets the addresses (canonical text) that stand in the status of `service` without a lease, because another program
-   * wrote them. They count as assigned and are offered to nobody. Returns the pools where room was freed.
+   * Sets the addresses (in canonical form) that are in the status of `service` without an allocation, because another
+   * controller wrote them. They are counted as assigned and are not offered to any Service. Returns the pools in which
+   * capacity was freed.
    */
   reserve(service: string, addresses: readonly string[]): readonly string[] {
     const { added, removed } = this.#reserved.set(service, addresses)
@@ -226,13 +264,19 @@ export class Ledger {
     return freed.map(({ pool }) => pool)
   }
 
-  /** Does the same for a Service of another class, whose status is never ours. */
+  /**
+   * Records the status addresses of a foreign-class Service as unmanaged and externally written. Returns the pools in
+   * which capacity was freed.
+   */
   reserveForeign(service: string, addresses: readonly string[]): readonly string[] {
     this.writtenByOthers.set(service, addresses)
     return this.reserve(service, addresses)
   }
 
-  /** Takes the latest status of a Service, and records which of its addresses the ledger has never accepted. */
+  /**
+   * Records which addresses in the latest status of a Service were never accepted by this table, and were therefore
+   * written by another controller.
+   */
   observeStatus(service: string, addresses: readonly string[]): void {
     const isAccepted = (address: string) =>
       this.leaseOf(service)?.ips.includes(address) ||
@@ -243,29 +287,31 @@ export class Ledger {
     )
   }
 
-  /** All Services that have reserved the address (canonical text). */
+  /** Returns all Services that have the address (in canonical form) in their status without an allocation. */
   listReservers(address: string): readonly string[] {
     return this.#reserved.all(address)
   }
 
-  /** A Service other than `except` that has reserved the address (canonical text). */
+  /**
+   * Returns a Service other than `except` that has the address (in canonical form) in its status without an allocation.
+   */
   reserverOf(address: string, except: string): string | undefined {
     return this.#reserved.first(address, except)
   }
 
-  /** The Services whose lease has the address. */
+  /** Returns the keys of the Services whose allocation contains the address. */
   holdersOf(address: string): Iterable<string> {
     const [found] = this.#placed([address])
     return found?.room.usersOf(found.bits) ?? []
   }
 
-  /** Whether some Service has the address in its lease. */
+  /** Returns whether the address is allocated to any Service. */
   isLeased(address: string): boolean {
     const [holder] = this.holdersOf(address)
     return holder !== undefined
   }
 
-  /** Counters of every pool, by name. */
+  /** Returns the address counters of every pool, sorted by pool name. */
   counters(): PoolCounters[] {
     return this.#pools.map(({ name }) => {
       const { ipv4, ipv6 } = this.#roomsOf(name)
@@ -279,7 +325,7 @@ export class Ledger {
     })
   }
 
-  /** Those of these addresses that a pool can assign. */
+  /** Returns the pool and its usage for each of these addresses that a pool can assign. */
   #placed(addresses: Iterable<string>): Readonly<{ pool: string; room: Room; bits: bigint }>[] {
     return [...addresses].flatMap((address) => {
       const ip = parseIp(address)
@@ -312,7 +358,10 @@ function isSame({ lease, ips, terms }: Holding, bid: Bid): boolean {
   return lease.pool === bid.pool && isDeepStrictEqual([ips, terms], [bid.ips, bid.terms])
 }
 
-/** An address that is given up frees room. On a shareable address, so does a new key or a port that is given up. */
+/**
+ * Returns the pools in which replacing an allocation frees capacity. Releasing an address frees capacity, and so does
+ * changing the sharing key or dropping a port on a shareable address.
+ */
 function roomLeftBy({ lease, ips, terms }: Holding, bid: Bid): readonly string[] {
   const gaveUpAddress = ips.some((ip) => !bid.ips.some((other) => sameIp(ip, other)))
   const ports = new Set(bid.terms.ports)

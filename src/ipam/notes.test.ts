@@ -13,7 +13,7 @@ const said = ({ events }: Cluster, wanted: string) =>
   events.filter(({ reason }) => reason === wanted).map(({ message }) => message)
 const first = asks({ loadBalancerIPs: '192.0.2.1' })
 
-/** shop/web had the first address, and was deleted at the time 0. */
+/** Returns a cluster in which shop/web had the first address and was deleted at time 0. */
 function afterDeletion(pools = [keeping()]): Cluster {
   const cluster = new Cluster(pools, [service('shop/web')])
   cluster.delete('shop/web')
@@ -21,29 +21,41 @@ function afterDeletion(pools = [keeping()]): Cluster {
 }
 
 const NEXT = [
-  ['the same Service gets the address back', service('shop/web'), '192.0.2.1'],
-  ['automatic allocation passes over the address', service('shop/other'), '192.0.2.2'],
-  ['the same name in another namespace is another Service', service('bank/web'), '192.0.2.2'],
-  ['the same namespace may ask for the address', service('shop/other', first), '192.0.2.1'],
-  ['also by externalIPs', service('shop/other', { externalIps: ['192.0.2.1'] }), '192.0.2.1'],
-  ['another namespace may not', service('bank/web', first), undefined],
-  ['nor by externalIPs', service('bank/web', { externalIps: ['192.0.2.1'] }), undefined],
+  ['a recreated Service gets its retained address back', service('shop/web'), '192.0.2.1'],
+  ['automatic allocation skips a retained address', service('shop/other'), '192.0.2.2'],
   [
-    'the same Service may ask for another address',
+    'a Service with the same name in another namespace does not get the retained address',
+    service('bank/web'),
+    '192.0.2.2',
+  ],
+  ['a Service in the same namespace may request the retained address', service('shop/other', first), '192.0.2.1'],
+  [
+    'a Service in the same namespace may request the retained address through externalIPs',
+    service('shop/other', { externalIps: ['192.0.2.1'] }),
+    '192.0.2.1',
+  ],
+  ['a Service in another namespace may not request the retained address', service('bank/web', first), undefined],
+  [
+    'a Service in another namespace may not request the retained address through externalIPs',
+    service('bank/web', { externalIps: ['192.0.2.1'] }),
+    undefined,
+  ],
+  [
+    'a recreated Service may request a different address',
     service('shop/web', asks({ loadBalancerIPs: '192.0.2.3' })),
     '192.0.2.3',
   ],
 ] as const
 
 for (const [name, next, address] of NEXT) {
-  test(`kept: ${name}`, () => {
+  test(`address retention: ${name}`, () => {
     const cluster = afterDeletion([{ ...keeping(), allowExternalIps: true }])
     cluster.apply(next)
     assert.equal(addressOf(cluster, next.key), address)
   })
 }
 
-test('kept: the refusal says what an administrator can do, and ends with the time', () => {
+test("address retention: the error names the administrator's command and clears when retention expires", () => {
   const cluster = afterDeletion()
   cluster.apply(service('bank/web', first))
   assert.deepEqual(cluster.verdicts.get('bank/web')?.refusal, {
@@ -57,14 +69,14 @@ test('kept: the refusal says what an administrator can do, and ends with the tim
   assert.equal(addressOf(cluster, 'bank/web'), '192.0.2.1')
 })
 
-test('kept: a full pool gives the address to a Service that prefers two families, also while another one waits', () => {
+test('address retention: an exhausted pool reassigns the address to a PreferDualStack Service even while another Service is pending', () => {
   const cluster = afterDeletion([keeping('192.0.2.1/32 2001:db8::1/128')])
   cluster.apply(service('bank/a', dual), service('bank/b'))
   assert.equal(addressOf(cluster, 'bank/a'), '192.0.2.1,2001:db8::1')
   assert.match(said(cluster, 'keptAddressGivenUp').join(), /no other address was free/)
 })
 
-test('kept: nothing without keepFor, or when it is removed', () => {
+test('address retention: nothing is retained when retainFor is unset or removed', () => {
   const plain = [pool('p', '192.0.2.1-192.0.2.3')]
   const changed = afterDeletion()
   changed.configure(plain)
@@ -75,7 +87,7 @@ test('kept: nothing without keepFor, or when it is removed', () => {
   }
 })
 
-test('kept: also if the pool is deleted before the Service, and both are created again', () => {
+test('address retention: survives deleting the pool before the Service and recreating both', () => {
   const cluster = new Cluster([keeping()], [service('shop/web')])
   cluster.configure([])
   cluster.delete('shop/web')
@@ -85,7 +97,7 @@ test('kept: also if the pool is deleted before the Service, and both are created
   assert.equal(addressOf(cluster, 'shop/web'), '192.0.2.1')
 })
 
-test('kept: a full pool gives up the oldest address with an event, but another pool comes first', () => {
+test('address retention: an exhausted pool reassigns the oldest address with an event, after other pools are used up', () => {
   const cluster = new Cluster(
     [keeping(), pool('q', '198.51.100.1/32')],
     ['a', 'b', 'c'].map((name) => service(name)),
@@ -106,7 +118,7 @@ test('kept: a full pool gives up the oldest address with an event, but another p
   assert.equal(cluster.ledger.fill('p', 'ipv4').kept, 1)
 })
 
-test('kept: in a full pool, the Service that comes back is served before a newcomer of the same turn', () => {
+test('address retention: in an exhausted pool, a recreated Service precedes a new Service in the same pass', () => {
   const cluster = afterDeletion([keeping('192.0.2.1/32')])
   cluster.apply(service('bank/web'), service('shop/web', { createdMs: 1 }))
   assert.equal(addressOf(cluster, 'shop/web'), '192.0.2.1')
@@ -118,7 +130,7 @@ const sharer = (key: string, port: string, sharing = 'dns') =>
     ...asks({ 'allow-shared-ip': sharing, ...(key.startsWith('bank') && { loadBalancerIPs: '192.0.2.1' }) }),
   })
 
-test('kept: a shared address is kept with its ports and its sharing key', () => {
+test('address retention: a shared address is retained with its ports and sharing key', () => {
   const cluster = new Cluster([keeping()], [sharer('shop/tcp', 'TCP/53'), sharer('shop/udp', 'UDP/53')])
   cluster.delete('shop/udp')
   cluster.apply(sharer('bank/port', 'UDP/53'), sharer('shop/automatic', 'UDP/53'))
@@ -128,7 +140,7 @@ test('kept: a shared address is kept with its ports and its sharing key', () => 
   assert.deepEqual([...cluster.ledger.holdersOf('192.0.2.1')].toSorted(), ['bank/fits', 'shop/tcp', 'shop/udp'])
 })
 
-test('kept: an address in the status of another Service of the namespace is not taken back, and a Warning says so', () => {
+test("address retention: warns and does not restore an address that is in another Service's status in the namespace", () => {
   const cluster = afterDeletion()
   cluster.foreign(service('shop/gateway', holds('192.0.2.1')))
   cluster.apply(service('shop/web'))
@@ -139,7 +151,7 @@ test('kept: an address in the status of another Service of the namespace is not 
   )
 })
 
-test('kept: both families come back, and a family that is new is added', () => {
+test('address retention: restores both IP families and adds a newly requested family', () => {
   const cluster = new Cluster(
     [keeping('192.0.2.1-192.0.2.3 2001:db8::/126')],
     [service('a', dual), service('b', dual), service('c')],
@@ -152,7 +164,7 @@ test('kept: both families come back, and a family that is new is added', () => {
   )
 })
 
-test('kept: a tenant who creates and deletes without end only loses its own addresses', () => {
+test('address retention: a tenant that churns Services evicts only its own retained addresses', () => {
   const cluster = afterDeletion([keeping('10.0.0.0/8')])
   for (let count = 0; count < 2 * MOST_KEPT.ofNamespace; count++) {
     cluster.apply(service(`greedy/s${count}`))
@@ -162,7 +174,7 @@ test('kept: a tenant who creates and deletes without end only loses its own addr
   assert.equal(cluster.ledger.promises.noteOf('shop/web')?.state, 'Kept')
 })
 
-test('last address: a pool that is deleted and created with another name changes no address', () => {
+test('previous address: Services keep their addresses when a pool is deleted and recreated under another name', () => {
   const names = ['e', 'c', 'a', 'd', 'b']
   const cluster = new Cluster([pool('old', '192.0.2.0/28')])
   for (const name of names) cluster.apply(service(name))
@@ -176,7 +188,7 @@ test('last address: a pool that is deleted and created with another name changes
   assert.equal(cluster.ledger.promises.noteOf('default/a'), undefined)
 })
 
-test('last address: it is free for others, and forgotten with the Service', () => {
+test('previous address: is available to other Services and is forgotten when the Service is deleted', () => {
   const cluster = new Cluster([pool('p', '192.0.2.0/28')], [service('a'), service('b')])
   cluster.apply(service('a', { type: 'ClusterIP' }), service('b', { type: 'ClusterIP' }))
   cluster.apply(service('c'))
@@ -187,13 +199,18 @@ test('last address: it is free for others, and forgotten with the Service', () =
 })
 
 const RENAMED = [
-  ['the new pool has no keepFor', 5, 0, pool('new', '10.0.0.0/16')],
-  ['keepFor is over meanwhile', 5, HOUR, pool('new', '10.0.0.0/16', { keepMs: HOUR })],
-  ['more Services wait than may be kept', MOST_KEPT.ofNamespace + 5, 0, pool('new', '10.0.0.0/16', { keepMs: HOUR })],
+  ['the new pool has no retainFor', 5, 0, pool('new', '10.0.0.0/16')],
+  ['retainFor has expired in the meantime', 5, HOUR, pool('new', '10.0.0.0/16', { keepMs: HOUR })],
+  [
+    'more Services are pending than the retention limit allows',
+    MOST_KEPT.ofNamespace + 5,
+    0,
+    pool('new', '10.0.0.0/16', { keepMs: HOUR }),
+  ],
 ] as const
 
 for (const [name, count, laterMs, renamed] of RENAMED) {
-  test(`last address: a pool with keepFor comes back under another name, and ${name}`, () => {
+  test(`previous address: is restored when a pool with retainFor is recreated under another name and ${name}`, () => {
     const services = Array.from({ length: count }, (_, at) =>
       service(`s${at}`, holds(`10.0.${at >> 7}.${255 - (at % 128)}`)),
     )
@@ -206,7 +223,7 @@ for (const [name, count, laterMs, renamed] of RENAMED) {
   })
 }
 
-test('kept: a Service that comes back with another sharing key does not blame the pool', () => {
+test('address retention: the event names the sharing conflict when a Service is recreated with another sharing key', () => {
   const cluster = new Cluster([keeping()], [sharer('shop/tcp', 'TCP/53'), sharer('shop/udp', 'UDP/53')])
   for (const key of ['shop/tcp', 'shop/udp']) cluster.delete(key)
   cluster.apply(sharer('shop/tcp', 'TCP/53', 'other'))
@@ -215,7 +232,10 @@ test('kept: a Service that comes back with another sharing key does not blame th
   ])
 })
 
-/** Creates and deletes these Services in their order. All of them exist together, so each gets another address. */
+/**
+ * Creates these Services in order and then deletes them. They all exist at the same time, so each gets a different
+ * address.
+ */
 function retain(cluster: Cluster, keys: readonly string[]): void {
   for (const key of keys) cluster.apply(service(key))
   for (const key of keys) cluster.delete(key)
@@ -223,7 +243,7 @@ function retain(cluster: Cluster, keys: readonly string[]): void {
 
 const isRetained = (cluster: Cluster, key: string) => cluster.ledger.promises.noteOf(key)?.state === 'Kept'
 
-test('allocate: a full pool reassigns an address of the same namespace, or else of the namespace that retains most', () => {
+test('address retention: an exhausted pool reassigns from the same namespace first, then from the namespace that retains most', () => {
   const keys = ['bank/a', 'big/a', 'big/b', 'big/c', 'shop/a']
   const cluster = new Cluster([keeping('192.0.2.1-192.0.2.5')])
   retain(cluster, keys)
@@ -239,7 +259,7 @@ for (const [requester, loser] of [
   ['shop/x', 'shop/a'],
   ['other/x', 'big/a'],
 ] as const) {
-  test(`allocate: of several full pools, ${requester} gets the retained address of ${loser}`, () => {
+  test(`address retention: with several exhausted pools, ${requester} gets the retained address of ${loser}`, () => {
     const ranges = ['192.0.2.1/32', '192.0.2.2/31', '192.0.2.4/32']
     const cluster = new Cluster(ranges.map((range, index) => pool(`p${index}`, range, { keepMs: HOUR })))
     const keys = ['bank/a', 'big/a', 'big/b', 'shop/a']
@@ -252,7 +272,7 @@ for (const [requester, loser] of [
   })
 }
 
-test('allocate: two namespaces that share and delete addresses in a full pool cost others only one retained address', () => {
+test('address retention: two namespaces that churn shared addresses in an exhausted pool cost others only one retained address', () => {
   const cluster = new Cluster([keeping('192.0.2.1-192.0.2.6')])
   const keys = [0, 1, 2, 3, 4, 5].map((index) => `bank/s${index}`)
   retain(cluster, keys)
@@ -264,7 +284,7 @@ test('allocate: two namespaces that share and delete addresses in a full pool co
   assert.equal(keys.filter((key) => !isRetained(cluster, key)).length, 1)
 })
 
-test('Notes: namespaces that reach the total limit push out no address of another one, and leave room for a new one', () => {
+test("RetentionTracker evicts no other namespace's address at the total limit and leaves capacity for a new namespace", () => {
   const cluster = afterDeletion([keeping('10.0.0.0/8')])
   for (let count = 0; count < MOST_KEPT.inAll + 500; count++) retain(cluster, [`greedy${count % 25}/s${count}`])
   retain(cluster, ['bank/web'])
@@ -274,7 +294,7 @@ test('Notes: namespaces that reach the total limit push out no address of anothe
   assert.equal(isRetained(cluster, 'shop/web'), true)
 })
 
-test('allocate: a sharing key does not give the reserved address of a name server to another namespace', () => {
+test("Allocator does not give a name server's reserved address to another namespace with the same sharing key", () => {
   const cluster = new Cluster([keeping()], [sharer('shop/dns', 'UDP/53')])
   cluster.reserve(reservation('dns', '192.0.2.1', { namespaces: ['shop'] }))
   cluster.ledger.setTaken(takenAddresses(null, [{ prefix: '192.0.2.0/24', nameServers: ['192.0.2.1'] }]))

@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the notes of who has or had an address up to date. Most Services have none, and cost nothing here.
+ * Implements address retention: maintains the records of which Service has or had an address. Most Services have no
+ * record and cost nothing here.
  *
- *  the Service                    in a pool with keepFor             in any other pool
- *  has addresses                  InUse                              no note
- *  loses them, and gets none      Kept                               Remembered
- *  is deleted                     Kept                               no note
+ *   the Service                    in a pool with retainFor    in any other pool
+ *   has addresses                  InUse                       no record
+ *   loses them and gets no others  Kept (retained)             Remembered
+ *   is deleted                     Kept (retained)             no record
  *
- * A kept address is given up when its time is over, when another Service gets it, and when its own namespace keeps too many. If
- * its Service still exists after the time or beyond the limit, the address is remembered as in any other pool.
+ * A retained address is released when its retention period expires, when another Service gets it, or when its namespace
+ * retains too many addresses. If the Service still exists at expiry or beyond the limit, the address is remembered as
+ * in any other pool.
  *
- * Giving up an address cannot be undone, so the wall clock alone never decides it. A leader measures time with its monotonic
- * clock. For the time before its term it has only the stored timestamp, which it believes if the result is plausible.
+ * Releasing an address cannot be undone, so the wall clock alone never triggers it. The leader measures time with its
+ * monotonic clock. For the time before its term it has only the stored timestamp, which it trusts if the result is
+ * plausible.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -25,33 +28,55 @@ import { requestOf } from './request.ts'
 import { type ServiceEvent, warning } from './review.ts'
 import { termsOf } from './sharing.ts'
 
-/** How many deleted Services keep their addresses. A pool of IPv6 never gets full, whatever a tenant creates and deletes. */
+/**
+ * Maximum number of deleted Services whose addresses are retained. Without a limit, a tenant that creates and deletes
+ * Services could retain addresses without bound, because an IPv6 pool never fills up.
+ */
 export const MOST_KEPT = { ofNamespace: 250, inAll: 5000 } as const
-/** Above this total, a namespace grows only to the smaller limit, so that a few namespaces cannot use up the room of all others. */
+/**
+ * Above this total of retained Services, a namespace can grow only to the smaller limit, so that a few namespaces
+ * cannot use up the quota of all others.
+ */
 const NEARLY_FULL = { inAll: 4000, ofNamespace: 10 } as const
-/** Ports beyond this many characters are not noted. With a longer key, the address is kept as one that is not shared. */
+/**
+ * Maximum length in characters of the sharing key and ports in a retention record. Further ports are not recorded. With
+ * a longer key, the address is retained as unshared.
+ */
 const LONGEST_TERMS = 1000
 const UNSHARED = { sharingKey: '', backendKey: '', ports: [] } as const
 
-/** `startMs` is when this leader began to retain the address, on its monotonic clock. `ageMs` had passed before that. */
+/**
+ * Timing of one retention. `startMs` is when this leader began to retain the address, on its monotonic clock; `ageMs`
+ * is the time that had elapsed before that.
+ */
 type Retention = Readonly<{ startMs: number; ageMs: number }>
 
+/**
+ * Retains the addresses of deleted Services for the pool's retainFor period, and remembers the previous addresses of
+ * other Services.
+ */
 export class Notes {
-  /** Is told the addresses that are no longer retained for a Service, and why, unless the Service itself ended that. */
+  /**
+   * Called with the addresses that are no longer retained for a Service and the reason, unless the Service itself ended
+   * the retention.
+   */
   onRelease: (service: string, addresses: readonly string[], reason: string) => void = () => {}
-  /** The Services whose note has changed. Whoever stores the notes empties this set. */
+  /** Keys of the Services whose retention record changed. The component that persists the records clears this set. */
   readonly changed = new Set<string>()
   readonly #ledger: Ledger
   readonly #free: (pools: readonly string[]) => void
   readonly #serviceOf: (key: string) => Service | undefined
-  /** The Services with kept addresses, oldest first: all of them, and by namespace. */
+  /** Services with retained addresses, oldest first: across the cluster, and by namespace. */
   readonly #kept = new Map<string, Retention>()
   readonly #keptIn = new Map<string, Set<string>>()
   #nowMs = 0
   #monotonicMs = 0
   #nextEndMs = Number.POSITIVE_INFINITY
 
-  /** `free` is told the pools where room was freed. `serviceOf` returns a Service as it is now. */
+  /**
+   * Creates a tracker. `onFreed` is called with the pools in which capacity was freed, and `getService` returns the
+   * current version of a Service.
+   */
   constructor(
     ledger: Ledger,
     free: (pools: readonly string[]) => void,
@@ -62,12 +87,15 @@ export class Notes {
     this.#free = free
   }
 
-  /** No kept address is given up for its age before this time on the monotonic clock. */
+  /** Earliest time on the monotonic clock, in milliseconds, at which a retained address can expire. */
   get nextEndMs(): number {
     return this.#nextEndMs
   }
 
-  /** Sets the wall clock (milliseconds since 1970) and the monotonic clock, and gives up the addresses whose time is over. */
+  /**
+   * Sets the wall clock (milliseconds since the Unix epoch) and the monotonic clock, and releases the addresses whose
+   * retention has expired.
+   */
   advance(nowMs: number, monotonicMs = nowMs): void {
     this.#nowMs = nowMs
     this.#monotonicMs = monotonicMs
@@ -80,7 +108,10 @@ export class Notes {
     }
   }
 
-  /** A retention ends when this leader has measured all of keepFor itself, or earlier if both clocks say that it is over. */
+  /**
+   * Returns the monotonic time at which a retention expires: when this leader has measured the whole retainFor period
+   * itself, or earlier if both clocks agree that it is over.
+   */
   #computeEndMs({ service, sinceMs, keepMs }: AddressNote): number {
     const { startMs = this.#monotonicMs, ageMs = 0 } = this.#kept.get(service) ?? {}
     const byWallClockMs = this.#monotonicMs + sinceMs + keepMs - this.#nowMs
@@ -88,8 +119,9 @@ export class Notes {
   }
 
   /**
-   * Takes stored notes. Their Services may have been deleted while no controller led. Returns the Services whose retention starts
-   * again, because its timestamp is in the future or older than keepFor: this leader's clock or the last one's may be wrong.
+   * Loads stored retention records, whose Services may have been deleted while there was no leader. Returns the
+   * Services whose retention restarts because its timestamp is in the future or older than retainFor, which suggests
+   * that the clock of this or the previous leader is wrong.
    */
   load(notes: readonly AddressNote[]): readonly string[] {
     const sorted = notes.toSorted((a, b) => a.sinceMs - b.sinceMs)
@@ -98,7 +130,8 @@ export class Notes {
       const ageMs = this.#nowMs - note.sinceMs
       const isImplausible = note.state === 'Kept' && (ageMs < 0 || ageMs >= note.keepMs)
       if (isImplausible) restarted.push(note.service)
-      // A timestamp in the future stays. If this clock is behind, an earlier one would make the next leader give up too soon.
+      // Keep a timestamp that is in the future. If this clock is behind, an earlier timestamp would make the next
+      // leader release the address too soon.
       const sinceMs = isImplausible ? Math.max(note.sinceMs, this.#nowMs) : note.sinceMs
       this.#set(note.service, { ...note, sinceMs }, isImplausible ? 0 : ageMs)
     }
@@ -111,31 +144,37 @@ export class Notes {
     return restarted
   }
 
-  /** The pools have changed: their keepFor also counts for what is kept already. */
+  /** Applies the current retainFor of each pool to the addresses that are already retained. */
   configured(): void {
     for (const note of this.#keptNotes()) this.#set(note.service, { ...note, keepMs: this.#keepMsOf(note) })
     this.advance(this.#nowMs, this.#monotonicMs)
   }
 
-  /** The Service was deleted. */
+  /**
+   * Handles the deletion of a Service: retains its addresses if their pool has retainFor, and otherwise removes its
+   * record.
+   */
   gone(key: string): void {
     this.leave(key)
     if (this.#ledger.promises.noteOf(key)?.state === 'Remembered') this.forget(key)
   }
 
-  /** Removes the note about a Service. */
+  /** Removes the retention record of a Service. */
   forget(key: string): void {
     this.#set(key, null)
   }
 
-  /** Removes the note about a Service, and reports the addresses that were retained for it. */
+  /** Removes the retention record of a Service, and reports its retained addresses to `onRelease`. */
   release(key: string, reason: string): void {
     const note = this.#ledger.promises.noteOf(key)
     if (note?.state === 'Kept') this.onRelease(key, note.addresses, reason)
     this.forget(key)
   }
 
-  /** Takes a verdict; `service` has the addresses from before. Returns an event if it ends the keeping of an address. */
+  /**
+   * Updates the retention record after a Service was converged; `service` still has its previous addresses. Returns an
+   * event if the new allocation ends the retention of an address.
+   */
   settled(service: Service, lease: Lease | null): readonly ServiceEvent[] {
     const { key } = service
     const { promises } = this.#ledger
@@ -148,7 +187,7 @@ export class Notes {
         )
       : []
     const keepMs = lease ? (this.#ledger.pool(lease.pool)?.keepMs ?? 0) : (before?.keepMs ?? 0)
-    // A reservation remembers its addresses itself.
+    // A reservation tracks its addresses itself.
     const addresses = (lease?.ips ?? had.slice(0, 2)).filter((address) => promises.reservationsOf(address).length === 0)
     if (lease ? keepMs === 0 || addresses.length === 0 : had.length > 0 && addresses.length === 0) this.forget(key)
     else if (lease || (!before && had.length > 0)) {
@@ -187,7 +226,10 @@ export class Notes {
     this.#set(note.service, addresses.length === 0 ? null : { ...note, addresses })
   }
 
-  /** The Service no longer has the addresses of its note. It had them last, so older notes give way. */
+  /**
+   * Starts the retention of addresses that a Service has lost, or only remembers them if the pool has no retainFor. The
+   * Service was their last user, so it supersedes older records that cannot share with it.
+   */
   leave(key: string): void {
     const note = this.#ledger.promises.noteOf(key)
     if (note?.state !== 'InUse') return
@@ -199,7 +241,10 @@ export class Notes {
     if (keepMs > 0) this.#enforceLimits(parseNamespace(key))
   }
 
-  /** Only the namespace that has just added an address pays for a limit, with its oldest one. That may be the new one. */
+  /**
+   * Enforces the retention limits by evicting the oldest entry of the namespace that just added one, which may be the
+   * new entry. Other namespaces are never affected.
+   */
   #enforceLimits(namespace: string): void {
     const own = this.#keptIn.get(namespace) ?? new Set()
     const { ofNamespace } = this.#kept.size > NEARLY_FULL.inAll ? NEARLY_FULL : MOST_KEPT
@@ -214,7 +259,10 @@ export class Notes {
     this.#set(key, note && this.#serviceOf(key) ? { ...note, state: 'Remembered' } : null)
   }
 
-  /** A pool that is missing may be created again, so the time that it last had still counts. */
+  /**
+   * Returns the retention period of a record in milliseconds. A missing pool may be recreated, so its last known period
+   * still applies.
+   */
   #keepMsOf(note: AddressNote): number {
     const [pool] = ipsOf(note).flatMap((ip) => this.#ledger.poolAt(ip) ?? [])
     return pool ? (pool.keepMs ?? 0) : note.keepMs
@@ -244,7 +292,8 @@ export class Notes {
 function termsToNote(service: Service): Pick<AddressNote, 'sharingKey' | 'backendKey' | 'ports'> {
   const { key, sharingKey, backendKey, ports } = termsOf(service)
   if (key === '' || key.length > LONGEST_TERMS) return UNSHARED
-  // The key is noted however many ports there are. Otherwise a sharer could add ports until its note ends those of others.
+  // Record the sharing key regardless of the number of ports. Otherwise a sharer could add ports until its record
+  // superseded those of other Services.
   const fitting = Math.floor((LONGEST_TERMS - key.length) / 'SCTP/65535,'.length)
   return { sharingKey, backendKey, ports: ports.slice(0, Math.max(fitting, 1)) }
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the allocator does if a field that it decides by exceeds its limit (`lib/object-limits.ts`) and is therefore unknown.
- * Such a Service gets no new address, and keeps the one that it has unless it would have to share it on unknown terms.
+ * Handles Services for which a field that affects allocation exceeds its size limit (`lib/object-limits.ts`) and is
+ * therefore unknown. Such a Service gets no new address. It keeps its current address unless it would have to share it
+ * with unknown sharing parameters.
  */
 import { describeLimit, findTruncated } from '../lib/object-limits.ts'
 import type { Pool } from '../model/pool.ts'
@@ -9,7 +10,10 @@ import type { Service } from '../model/service.ts'
 import type { Refusal } from './refusal.ts'
 import { findUnknownSharingField } from './sharing.ts'
 
-/** Returns the refusal for a Service whose request depends on a truncated field; null if the request is known in full. */
+/**
+ * Returns the objectTooLarge error for a Service whose address request depends on a truncated field, or null if the
+ * request is fully known.
+ */
 export function refuseOversized(service: Service): Refusal | null {
   const field = findTruncated(service, 'metadata.labels') ?? findUnknownSharingField(service)
   if (field === undefined) return null
@@ -18,7 +22,10 @@ export function refuseOversized(service: Service): Refusal | null {
   return { code: 'objectTooLarge', message }
 }
 
-/** Returns the refusal for a Service in a Namespace whose labels a pool selects by, if they are unknown; otherwise null. */
+/**
+ * Returns the objectTooLarge error if a pool selects Namespaces by label and the labels of the Service's Namespace
+ * exceed their limit. Returns null otherwise.
+ */
 export function refuseOversizedNamespace(pools: readonly Pool[], { namespace }: Service): Refusal | null {
   if (!pools.some(({ allocation }) => allocation?.unknownNamespaces?.has(namespace))) return null
   const message = `in Namespace ${namespace}, ${describeLimit('metadata.labels')}, so it is unknown which pools select it; remove labels from the Namespace`

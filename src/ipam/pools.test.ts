@@ -23,7 +23,7 @@ const CASES = [
 ] as const
 
 for (const [allocation, expected] of CASES) {
-  test(`describeAllocation: ${expected}`, () => {
+  test(`describeServiceAllocation returns "${expected}"`, () => {
     assert.equal(describeAllocation(pool('p', '192.0.2.0/28', pinned(allocation))), expected)
   })
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Selects the pools that a Service may use, and their order. */
+/** Selects the pools that a Service may use, and the order in which they are tried. */
 import { findTruncated } from '../lib/object-limits.ts'
 import type { Pool } from '../model/pool.ts'
 import { matches, type Requirement, type Selector } from '../model/selector.ts'
@@ -7,19 +7,22 @@ import type { Service } from '../model/service.ts'
 import { join, list } from '../model/wording.ts'
 
 /**
- * Why serviceAllocation excludes this Service from the pool, as the end of a sentence about the pool; null: it does
- * not. Namespaces and selectors must both match. One entry of each list is enough, and an empty list restricts nothing.
- * Labels that exceed their limit are unknown. They exclude a Service from the pool, unless `isHolder` says that it
- * already has the addresses in question.
+ * Returns why the pool's serviceAllocation excludes the Service, as a phrase that follows the pool's name, or null if
+ * the Service is allowed.
  *
- * The tenant reads this, so it never names other namespaces. Any tenant could copy the labels, so only one whose namespace the
- * pool lists learns them.
+ * Both the namespaces and the selectors must match. One entry of each list is sufficient, and an empty list matches
+ * everything. Labels that exceed their size limit are unknown; they exclude the Service unless `isHolder` reports that
+ * it already has the addresses concerned.
+ *
+ * Tenants read the result, so it never names other namespaces. Any tenant could copy the required labels, so they are
+ * revealed only to a namespace that the pool lists.
  */
 export function mismatchOf({ allocation }: Pool, service: Service, isHolder = () => false): string | null {
   if (!allocation) return null
   const { namespaces, serviceSelectors } = allocation
   const { unknownNamespaces } = allocation
-  // A pool whose selectors match no Namespace is open to all, so one with unknown labels must not count as no match.
+  // A pool whose selectors match no Namespace is open to all, so a Namespace with unknown labels must not be treated as
+  // a mismatch.
   const isUnknown = unknownNamespaces && (namespaces.size === 0 || unknownNamespaces.has(service.namespace))
   if (isUnknown) {
     if (!isHolder()) return 'selects Namespaces by their labels, and a Namespace has too many labels to be read'
@@ -34,7 +37,10 @@ export function mismatchOf({ allocation }: Pool, service: Service, isHolder = ()
   return 'is not for this Service: its serviceSelectors want other labels'
 }
 
-/** Says whom serviceAllocation admits, as in `namespace shop, with label tier=web`. This is for administrators only. */
+/**
+ * Describes which Services a pool's serviceAllocation selects, for example `namespace shop, with label tier=web`. Show
+ * the result only to administrators.
+ */
 export function describeAllocation({ allocation }: Pool): string {
   const namespaces = [...(allocation?.namespaces ?? [])]
   const selectors = allocation?.serviceSelectors.map(describe) ?? []
@@ -60,15 +66,19 @@ function describeRequirement({ key, operator, values }: Requirement): string {
 }
 
 /**
- * The groups of pools to try for a Service that names none: first those pinned to it, then those for any Service. A
- * group is searched completely before the next one. `pools` are sorted by name, which decides ties.
+ * Returns the groups of pools to try for a Service that requests no pool: first the pools pinned to it, then the
+ * unrestricted pools. Each group is searched completely before the next. `pools` must be sorted by name, which breaks
+ * ties.
  */
 export function automaticGroups(pools: readonly Pool[], service: Service): readonly (readonly Pool[])[] {
   const pinned = pools.filter((pool) => isPinnedTo(pool, service)).toSorted((a, b) => rank(a) - rank(b))
   return [pinned, pools.filter(({ autoAssign, allocation }) => autoAssign && !allocation)]
 }
 
-/** A serviceAllocation that selects nothing pins the pool to no Service, although any Service may name the pool. */
+/**
+ * Returns whether an autoAssign pool's serviceAllocation selects the Service. A serviceAllocation that selects nothing
+ * pins the pool to no Service, although any Service may request the pool by name.
+ */
 function isPinnedTo(pool: Pool, service: Service): boolean {
   const { autoAssign, allocation } = pool
   if (!autoAssign || !allocation) return false
@@ -77,7 +87,10 @@ function isPinnedTo(pool: Pool, service: Service): boolean {
   )
 }
 
-/** Lower numbers come first; unset (0) and invalid (below 0) ones last. */
+/**
+ * Returns the sort key for a pool's priority. Lower numbers come first; unset (0) and invalid (negative) priorities
+ * come last.
+ */
 function rank({ allocation }: Pool): number {
   const priority = allocation?.priority ?? 0
   return priority > 0 ? priority : Number.MAX_SAFE_INTEGER

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What reservations and kept addresses mean for one Service. Nothing is booked here.
+ * Implements the access rules for reserved and retained addresses. This file does not modify the allocation table.
  *
- *  the address is    a Service that has it           a Service that asks for it                   any other Service
- *  reserved          keeps it, unless it is moved    gets it if the reservation is for it         never gets it
- *  kept              keeps it while sharing fits     gets it in the same namespace, or by sharing gets it if the pool is full
+ *   address    a Service that has it          a Service that requests it                    any other Service
+ *   reserved   keeps it unless it is moved    gets it if the reservation allows             never gets it
+ *   retained   keeps it while sharing fits    gets it in the same namespace or by sharing   gets it if the pool is exhausted
  *
- * An address that another program wrote into a status (`Ledger.writtenByOthers`) does not count as one that the Service has.
+ * A Service is not considered to have an address that another controller wrote into its status
+ * (`AllocationTable.externallyWritten`).
  */
 
 import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
@@ -22,7 +23,10 @@ import { FAMILY_NAME, type Refusal } from './refusal.ts'
 import type { Request, Wanted } from './request-types.ts'
 import type { Terms } from './sharing.ts'
 
-/** The reservation that names the Service, or else the one that the Service binds. */
+/**
+ * Returns the AddressReservation whose spec.service names the Service, or else the one that the Service binds by
+ * annotation.
+ */
 export function reservationFor({ promises }: Ledger, { key, annotations }: Service): Reservation | undefined {
   return promises.reservationsOf(key)[0] ?? promises.reservation(annotations[BINDS] ?? '')
 }
@@ -42,31 +46,43 @@ export function isEntitled(
   return reservation.service === '' ? reservation.namespaces.includes(namespace) : reservation.service === service
 }
 
-/** Whether another program wrote the address into the status of the Service, although it is reserved or retained for others. */
+/**
+ * Returns whether another controller wrote the address into the Service's status although it is reserved or retained
+ * for other Services.
+ */
 export function isStatusIgnored({ promises, writtenByOthers }: Ledger, service: string, address: string): boolean {
   if (!writtenByOthers.has(service, address)) return false
   const retainedFor = promises.keptAt(address).map((note) => note.service)
   return !isEntitled(service, promises.reservationsOf(address)[0], retainedFor)
 }
 
-/** Whether speakers must leave out this address of a Service of another class. */
+/** Returns whether speakers must not announce this address for a foreign-class Service. */
 export function isUnannounceable(ledger: Ledger, service: string, address: string): boolean {
   return ledger.isLeased(address) || isStatusIgnored(ledger, service, address)
 }
 
-/** Whether the Service already had the addresses of the reservation, and now has only others. A new move overrides that. */
+/**
+ * Returns whether the Service once had the reservation's addresses and now has only other addresses. A pending move
+ * overrides this.
+ */
 export function isOutdatedFor(reservation: Reservation, key: string, held: readonly string[]): boolean {
   if (reservation.service === key && findMoveSource(reservation) !== '') return false
   const isElsewhere = held.length > 0 && !held.some((address) => reservation.addresses.includes(address))
   return isElsewhere && reservation.boundServices.includes(key)
 }
 
-/** The Service that has yet to give up the addresses; '' if the reservation orders no move, or the move is completed. */
+/**
+ * Returns the key of the Service that still has to give up the reservation's addresses, or '' if no move is requested
+ * or the move is complete.
+ */
 export function findMoveSource({ service, takeFrom, movedFrom, movedTo }: Reservation): string {
   return movedFrom === takeFrom && movedTo === service ? '' : takeFrom
 }
 
-/** The request of a Service that binds a reservation or is named by one; any other request is returned as it is. */
+/**
+ * Applies the AddressReservation that a Service binds, or that names it, to the Service's request. Returns other
+ * requests unchanged.
+ */
 export function bound(ledger: Ledger, request: Request): Request {
   const { service, stack } = request
   const name = service.annotations[BINDS] ?? ''
@@ -120,14 +136,14 @@ function wantedOf(ledger: Ledger, request: Request, reservation: Reservation): W
   )
 }
 
-/** The addresses of a reservation or a note. */
+/** Parses the addresses of a reservation or a retention record, skipping invalid ones. */
 export function ipsOf({ addresses }: Pick<Reservation, 'addresses'>): readonly Ip[] {
   return addresses.flatMap((address) => parseIp(address) ?? [])
 }
 
 /**
- * Why no Service can get the addresses of this reservation, and what to do; null: one can. `reader` is the Service that gets
- * the message; without it, the message is for administrators.
+ * Returns why no Service can get the reservation's addresses and how to fix that, or null if the reservation is usable.
+ * `reader` is the key of the Service that receives the message; without it, the message is for administrators.
  */
 export function whyUnusable(ledger: Ledger, reservation: Reservation, reader?: string): string | null {
   const { pool, addresses } = reservation
@@ -137,7 +153,10 @@ export function whyUnusable(ledger: Ledger, reservation: Reservation, reader?: s
   )
 }
 
-/** The same, as far as it is known before addresses are chosen. */
+/**
+ * Returns why a reservation is unusable, as far as that is known before its addresses are chosen, or null if it is
+ * valid. `reader` is the key of the Service that receives the message.
+ */
 export function flawIn(ledger: Ledger, reservation: Reservation, reader?: string): string | null {
   const { name, flaw, pool, addresses, service } = reservation
   if (flaw) return reader ? `${flaw.field} is invalid; its status says why` : `${flaw.field}: ${flaw.message}`
@@ -159,7 +178,10 @@ export function flawIn(ledger: Ledger, reservation: Reservation, reader?: string
   return null
 }
 
-/** Why the reservation is not for this Service, as the end of a sentence about the reservation; null: it is. */
+/**
+ * Returns why the Service may not use the reservation, as a phrase that follows the reservation's name, or null if it
+ * may.
+ */
 export function whyNotFor(ledger: Ledger, { service, terms }: Request, reservation: Reservation): string | null {
   const { service: owner, takeFrom, namespaces } = reservation
   if (service.key === owner) return null
@@ -169,7 +191,10 @@ export function whyNotFor(ledger: Ledger, { service, terms }: Request, reservati
   return owner === '' || isSharing ? null : describeOwner(owner, service)
 }
 
-/** The same for an address of a family that spec.service lacks. No user of that address would check the terms of sharing. */
+/**
+ * Checks that the Service may share a reservation with its owner (spec.service) when the owner does not use this IP
+ * family. The per-address sharing check misses this case. Returns the reason, or null if allowed.
+ */
 function whyNotBeside(
   ledger: Ledger,
   { service, terms }: Request,
@@ -185,24 +210,33 @@ function describeOwner(owner: string, service: Service): string {
   return `belongs to ${describeService(service.key, owner)}; ${moveFrom(owner, service)}`
 }
 
-/** Whether spec.service has the addresses. */
+/** Returns whether the Service in the reservation's spec.service is allocated any of the reserved addresses. */
 export function isWithOwner(ledger: Ledger, { service, addresses }: Reservation): boolean {
   return ledger.leaseOf(service)?.ips.some((address) => addresses.includes(address)) ?? false
 }
 
-/** The end of a refusal that a move would resolve. */
+/**
+ * Returns the remediation for an allocation error that `kubectl metallb move` would resolve. It names the source
+ * Service only within the same namespace.
+ */
 export function moveFrom(from: string, { key }: Pick<Service, 'key'>): string {
   return isVisibleTo(key, from)
     ? `an administrator moves it with: kubectl metallb move ${from} ${key}`
     : `an administrator can move it, and sees from where with: kubectl metallb explain service ${key}`
 }
 
-/** The Service that gives up its addresses for this request; '': none. */
+/**
+ * Returns the key of the Service that must give up its addresses for this request because of a move, or '' if there is
+ * none.
+ */
 export function displacedBy({ service, reservation }: Request): string {
   return reservation?.service === service.key ? findMoveSource(reservation) : ''
 }
 
-/** The same, if that Service has to leave for these addresses now: it holds one of them, and that one is reserved. */
+/**
+ * Returns the key of the move's source Service if it currently has a reserved address among `ips` and must be evicted
+ * from it. Returns '' otherwise.
+ */
 export function leavingFor(ledger: Ledger, request: Request, ips: readonly Ip[]): string {
   const from = displacedBy(request)
   const had = ledger.leaseOf(from)?.ips
@@ -210,12 +244,18 @@ export function leavingFor(ledger: Ledger, request: Request, ips: readonly Ip[])
   return isMove ? from : ''
 }
 
-/** Whether the address is in the status of the Service, and no other program wrote it there behind the leader's back. */
+/**
+ * Returns whether the address is in the Service's status and was not written there by another controller during this
+ * leader's term.
+ */
 export function holdsAddress(ledger: Ledger, service: Service, address: string): boolean {
   return addressesOf(service).includes(address) && !ledger.writtenByOthers.has(service.key, address)
 }
 
-/** Why a promise to others keeps the Service from this address (canonical text); null: none does. */
+/**
+ * Returns the error if a reservation or a retention for another Service blocks the Service from this address (in
+ * canonical form), or null if none does.
+ */
 export function whyPromised(ledger: Ledger, request: Request, address: string): Refusal | null {
   const { service } = request
   const [reservation] = ledger.promises.reservationsOf(address)
@@ -223,8 +263,8 @@ export function whyPromised(ledger: Ledger, request: Request, address: string): 
   if (!reservation && kept.length === 0) return null
   const isMoved = reservation && findMoveSource(reservation) === service.key && isWithOwner(ledger, reservation)
   if (holdsAddress(ledger, service, address) && !isMoved) {
-    // A sharer must leave room for a deleted Service, as it had to while that one existed. A Service that never fitted
-    // beside the note got the address by other means, and the note is stale.
+    // A sharer must leave the ports of a deleted Service free, as it did while that Service existed. A Service that was
+    // never compatible with the retention record got the address by other means, so the record is stale.
     const own = ledger.promises.noteOf(service.key)
     const sharers = own?.addresses.includes(address) ? kept.filter((note) => sharesWith(note, own)) : []
     return whyRetained(request, address, sharers)
@@ -240,7 +280,10 @@ export function whyPromised(ledger: Ledger, request: Request, address: string): 
   return whyRetained(request, address, kept)
 }
 
-/** The refusal if the request would keep the Service of one of these notes from coming back to the address. */
+/**
+ * Returns the addressRetained error if the request would prevent the Service of one of these retention records from
+ * getting its address back.
+ */
 function whyRetained(request: Request, address: string, notes: readonly AddressNote[]): Refusal | null {
   const { service, terms } = request
   const note = notes.find((one) => {
@@ -252,7 +295,10 @@ function whyRetained(request: Request, address: string, notes: readonly AddressN
   return { code: 'addressKept', message }
 }
 
-/** Whether the Service of the note could come back beside a Service with these terms. */
+/**
+ * Returns whether the Service of a retention record could share its address with a Service that has these sharing
+ * parameters.
+ */
 export function sharesWith(note: AddressNote, terms: Pick<Terms, 'sharingKey' | 'backendKey' | 'ports'>): boolean {
   if (note.sharingKey === '' || note.sharingKey !== terms.sharingKey || note.backendKey !== terms.backendKey)
     return false

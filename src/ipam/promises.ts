@@ -1,28 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the ledger knows besides leases: reservations, and notes of who has or had an address. This file only books them.
- * promised.ts says what they mean for a Service, and notes.ts and reservations.ts keep them up to date.
+ * Stores the state of the allocation table other than allocations: AddressReservations and retention records.
+ * promised.ts defines what they mean for a Service, and notes.ts and reservations.ts keep them up to date.
  */
 import { compareTexts } from '../lib/order.ts'
 import { type AddressNote, parseNamespace, type Reservation } from '../model/reservation.ts'
 import { AddressLists } from './address-lists.ts'
 
-/** Why an address is not offered. `what` continues a sentence: "192.0.2.1 is". It names nobody, because any tenant may read it. */
+/**
+ * Reason why a reserved or retained address is not offered. `description` completes the phrase "192.0.2.1 is". It names
+ * no Service, because any tenant may read it.
+ */
 export type Promised =
   | Readonly<{ by: 'reservation'; what: string }>
-  /** `namespace` retains the address. If several do, it lists all of them, separated by commas. */
+  /** `namespace` is the namespace that retains the address, or a comma-separated list if several do. */
   | Readonly<{ by: 'kept'; what: string; sinceMs: number; namespace: string }>
 
+/** Indexes AddressReservations and retention records by name, Service and address. */
 export class Promises {
   readonly #remark: (address: string) => readonly string[]
   readonly #notes = new Map<string, AddressNote>()
-  /** The addresses of notes in the state Kept, by Service. */
+  /** Addresses of the retention records in the state Kept, by Service. */
   readonly #kept = new AddressLists()
   readonly #reservations = new Map<string, Reservation>()
-  /** The addresses of reservations, and their spec.service, by name. */
+  /** Addresses and spec.service of each reservation, by reservation name. */
   readonly #reserved = new AddressLists()
 
-  /** `remark` is called for each address whose promise may have changed, and returns its pool as a list. */
+  /**
+   * Creates an index. `onAddressChanged` is called for each address whose reservation or retention may have changed,
+   * and returns the address's pool as a list.
+   */
   constructor(remark: (address: string) => readonly string[]) {
     this.#remark = remark
   }
@@ -31,7 +38,7 @@ export class Promises {
     return this.#notes.get(service)
   }
 
-  /** The notes of the Services for which this address is kept. */
+  /** Returns the retention records of the Services for which this address is retained. */
   keptAt(address: string): readonly AddressNote[] {
     return this.#kept.all(address).flatMap((service) => this.#notes.get(service) ?? [])
   }
@@ -44,13 +51,16 @@ export class Promises {
     return this.#reservations.values()
   }
 
-  /** The reservations of an address, or for a Service (`namespace/name`). The first one counts. */
+  /**
+   * Returns the reservations of an address or of a Service (`namespace/name`), oldest first. The first one takes
+   * effect.
+   */
   reservationsOf(addressOrService: string): readonly Reservation[] {
     const all = this.#reserved.all(addressOrService).flatMap((name) => this.#reservations.get(name) ?? [])
     return all.toSorted((a, b) => a.createdMs - b.createdMs || compareTexts(a.name, b.name))
   }
 
-  /** Why the address is not offered; undefined: it is. */
+  /** Returns whether the address is reserved or retained, or undefined if it is neither. */
   at(address: string): Promised | undefined {
     if (this.reservationsOf(address).length > 0) return { by: 'reservation', what: 'reserved by an AddressReservation' }
     const notes = this.keptAt(address).toSorted((a, b) => b.sinceMs - a.sinceMs)
@@ -60,12 +70,12 @@ export class Promises {
     return { by: 'kept', what: 'kept for another Service', sinceMs: newest.sinceMs, namespace }
   }
 
-  /** Marks all addresses again, after a change of pools. */
+  /** Reports all reserved and retained addresses as changed. Call it after the pools have changed. */
   remarkAll(): void {
     for (const address of [...this.#kept.addresses(), ...this.#reserved.addresses()]) this.#remark(address)
   }
 
-  /** Replaces or removes the note about a Service. Returns the pools where room may have been freed. */
+  /** Replaces or removes the retention record of a Service. Returns the pools in which capacity may have been freed. */
   setNote(service: string, note: AddressNote | null): readonly string[] {
     const before = this.#notes.get(service)
     if (note) this.#notes.set(service, note)
@@ -76,7 +86,7 @@ export class Promises {
     return old.flatMap(this.#remark)
   }
 
-  /** Replaces or removes a reservation. Returns the pools where room may have been freed. */
+  /** Replaces or removes a reservation. Returns the pools in which capacity may have been freed. */
   setReservation(name: string, reservation: Reservation | null): readonly string[] {
     const before = this.#reservations.get(name)
     if (reservation) this.#reservations.set(name, reservation)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The usable addresses of one family in one pool. Allocation goes through the blocks in the order of the spec,
- * ascending inside each, including network and broadcast addresses. In this order each address has a position 0, 1, 2
- * …. The free positions are a set of intervals, so that a /8 and a /48 cost the same.
+ * Tracks the free addresses of one IP family in one pool. Allocation goes through the address ranges in spec order,
+ * ascending within each range and including network and broadcast addresses. This order gives each address a position
+ * 0, 1, 2 and so on. Free positions are stored as a set of intervals, so a /8 and a /48 cost the same.
  */
 import assert from 'node:assert/strict'
 import { type Family, type Ip, WIDTH } from '../lib/ip.ts'
@@ -10,17 +10,22 @@ import { widestIn } from '../lib/prefix.ts'
 import type { AddressBlock, Pool } from '../model/pool.ts'
 import { atOrBefore, entryAt, first, firstIndex, insert, remove, type Tree } from './sorted-tree.ts'
 
-/** The largest value of an int64 counter in the pool's status: "unbounded". */
+/** Capacity reported for a pool that is too large to count: the maximum of the int64 counters in the pool's status. */
 export const UNBOUNDED = 9223372036854775807n
 const UNBOUNDED_HOST_BITS = 62
 
-/** spec.avoidBuggyIPs: some old routers drop IPv4 x.x.x.0 and x.x.x.255. */
+/**
+ * Returns whether spec.avoidBuggyIPs excludes the address. Some old routers drop IPv4 addresses that end in .0 or .255.
+ */
 export function isBuggy({ family, bits }: Ip): boolean {
   const octet = bits & 255n
   return family === 'ipv4' && (octet === 0n || octet === 255n)
 }
 
-/** How many addresses of `family` the pool can assign; UNBOUNDED from an IPv6 prefix of 62 host bits on. */
+/**
+ * Returns how many addresses of `family` the pool can assign. Returns `UNBOUNDED` if the pool has an IPv6 prefix with
+ * 62 or more host bits.
+ */
 export function capacityOf(pool: Pool, family: Family): bigint {
   let sum = 0n
   for (const block of pool.blocks) {
@@ -45,13 +50,16 @@ function lastAtOrBefore(segments: readonly Segment[], by: 'first' | 'start', val
   return segments[firstIndex(segments.length, (index) => (segments[index]?.[by] ?? 0n) > value) - 1]
 }
 
-/** The free positions. They are exact, take memory only by the number of taken ones, and cost O(log n) per call. */
+/**
+ * Interval set of the free positions in a pool. It is exact, its memory grows only with the number of used positions,
+ * and each call costs O(log n).
+ */
 export class FreeRanges {
-  /** Sorted by position, which is the order of the spec. */
+  /** Address ranges sorted by position, which is the order of the spec. */
   readonly #segments: Segment[] = []
   readonly #byAddress: readonly Segment[]
   readonly #skipsBuggy: boolean
-  /** First free position of each interval → its last. Intervals never touch. */
+  /** Maps the first position of each free interval to its last. Intervals are never adjacent. */
   #intervals: Tree<bigint> = null
 
   constructor(pool: Pool, family: Family) {
@@ -79,17 +87,17 @@ export class FreeRanges {
     return segment.first + (position - segment.start)
   }
 
-  /** The first free position that may be assigned; null: the pool is full. */
+  /** Returns the first free position that may be assigned, or null if the pool is exhausted. */
   firstFree(): bigint | null {
     for (let entry = first(this.#intervals); entry !== null; entry = first(this.#intervals)) {
       const buggy = this.#skipsBuggy && isBuggy({ family: 'ipv4', bits: this.addressAt(entry.key) })
       if (!buggy) return entry.key
-      this.take(entry.key) // for good: it is never assigned, so it is never given back
+      this.take(entry.key) // This is permanent: the address is never assigned, so it is never freed.
     }
     return null
   }
 
-  /** The free addresses that may be assigned, in order. Change nothing while reading them. */
+  /** Yields the free addresses that may be assigned, in allocation order. Do not modify the set while iterating. */
   *addresses(): Generator<bigint> {
     for (let index = 0, entry = first(this.#intervals); entry !== null; entry = entryAt(this.#intervals, ++index)) {
       for (let position = entry.key; position <= entry.value; position++) {
@@ -99,7 +107,7 @@ export class FreeRanges {
     }
   }
 
-  /** Marks a free position as taken. */
+  /** Marks a free position as used. Throws if the position is not free. */
   take(position: bigint): void {
     const interval = atOrBefore(this.#intervals, position)
     assert(interval && position <= interval.value, 'only a free position can be taken')
@@ -108,7 +116,7 @@ export class FreeRanges {
     if (position < interval.value) this.#intervals = insert(this.#intervals, position + 1n, interval.value)
   }
 
-  /** Marks a taken position as free. */
+  /** Marks a used position as free. Throws if the position is already free. */
   giveBack(position: bigint): void {
     const before = atOrBefore(this.#intervals, position)
     assert(!before || before.value < position, 'only a taken position can be given back')

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The table of reasons.ts: what a Service hears where several things stand between it and an address. */
+/** Tests the rules in reasons.ts: which error a Service reports when several causes prevent an allocation. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { asks, ipv6, label, pinned, pool, ports, service } from '../../test/ipam/objects.ts'
@@ -12,7 +12,7 @@ import type { RefusalCode } from './refusal.ts'
 import { requestOf } from './request.ts'
 
 type Fields = Partial<Service>
-/** `later`: the pools whose changes an error holds back. */
+/** `pending` holds the pools whose changes a configuration error blocks. */
 type Scene = Readonly<{ pools: Pool[]; later?: Pool[]; others?: Service[] }>
 
 const one = pool('one', '192.0.2.0/32')
@@ -26,85 +26,91 @@ const ingress = service('ingress', { ...shared, ...ports('TCP/80', 'TCP/443') })
 
 const ROWS: [name: string, scene: Scene, fields: Fields, code: RefusalCode, words: RegExp][] = [
   [
-    'full, and the address under its key has another traffic policy',
+    'trafficPolicyMismatch when the pool is exhausted and the shared address has another traffic policy',
     { pools: [one], others: [ingress] },
     { ...shared, ...local, ...ports('UDP/53') },
     'trafficPolicyMismatch',
     /in use by default\/ingress: sharers of 192\.0\.2\.0 must all have externalTrafficPolicy Cluster/,
   ],
   [
-    'full, and the address under its key has the port in use',
+    'portInUse when the pool is exhausted and the port is in use on the shared address',
     { pools: [one], others: [ingress] },
     { ...shared, ...ports('TCP/443') },
     'portInUse',
     /^port TCP\/443 is already in use on "192\.0\.2\.0" by default\/ingress/,
   ],
   [
-    'full, with addresses under its key on its own and on other terms: the port is nearer',
+    'portInUse rather than trafficPolicyMismatch when shared addresses have both conflicts',
     { pools: [pool('a', '192.0.2.0/31')], others: [ingress, service('dns', { ...shared, ...local })] },
     { ...shared, ...local },
     'portInUse',
     /on "192\.0\.2\.1" by default\/dns/,
   ],
   [
-    'full, and the address under its key is in a later pool',
+    'portInUse when the shared address is in a later exhausted pool',
     { pools: [one, two], others: [service('x'), ingress] },
     { ...shared, ...ports('TCP/80') },
     'portInUse',
     /on "192\.0\.3\.0"/,
   ],
   [
-    'full, and nobody shares under its key',
+    'poolExhausted when no Service uses the same sharing key',
     { pools: [one], others: [ingress] },
     asks({ 'allow-shared-ip': 'm' }),
     'poolExhausted',
     /^no available IPs: pool one is full: 1 of 1 in use$/,
   ],
   [
-    'the wrong family, and a pool to be named has the right one',
+    'autoAssignOff when only a pool with autoAssign off has the IP family',
     { pools: [one, pool('six', '2001:db8::/127', byName)] },
     ipv6,
     'autoAssignOff',
     /pool six has autoAssign off: name the pool in annotation/,
   ],
   [
-    'a pool to be named that lacks the family, too',
+    'poolLacksFamily when the pool with autoAssign off does not have the IP family either',
     { pools: [pool('one', '192.0.2.0/32', byName)] },
     ipv6,
     'poolLacksFamily',
     /^no available IPs: pool one does not have IPv6 addresses to hand out$/,
   ],
   [
-    'the requested pool is held back',
+    'poolConfigStale when the requested pool is not applied yet',
     { pools: [one], later: [two] },
     from('two'),
     'poolHeldBack',
     /^pool "two" is not in use as it is now, because an error holds back all changes of pools: IPAddressPool bad: x$/,
   ],
   [
-    'the requested pool is held back, and cannot be read',
+    'poolConfigStale when the requested pool is not applied yet and cannot be parsed',
     { pools: [one], later: [pool('two', '')] },
     from('two'),
     'poolHeldBack',
     /^pool "two"/,
   ],
-  ['there is no pool but one that is held back', { pools: [], later: [two] }, {}, 'poolHeldBack', /^pool "two"/],
   [
-    'full, and the additional addresses are held back',
+    'poolConfigStale when the only pool is not applied yet',
+    { pools: [], later: [two] },
+    {},
+    'poolHeldBack',
+    /^pool "two"/,
+  ],
+  [
+    'poolConfigStale when a blocked change would add addresses to the exhausted pool',
     { pools: [one], later: [pool('one', '192.0.2.0/30')], others: [service('x')] },
     {},
     'poolHeldBack',
     /^pool "one"/,
   ],
   [
-    'full, and what is held back adds no address',
+    'poolExhausted when the blocked change adds no address',
     { pools: [one], later: [{ ...one, labels: { a: 'b' } }], others: [service('x')] },
     {},
     'poolExhausted',
     /^no available IPs: pool one is full/,
   ],
   [
-    'full, and the pool that is held back is for others',
+    'poolExhausted when the unapplied pool is pinned to other Services',
     {
       pools: [one],
       later: [pool('two', '192.0.3.0/32', pinned({ selectors: [label('a', 'b')] }))],
@@ -115,24 +121,30 @@ const ROWS: [name: string, scene: Scene, fields: Fields, code: RefusalCode, word
     /^no available IPs: pool one is full/,
   ],
   [
-    'the requested address is in a pool that is held back',
+    'poolConfigStale when the requested address is in an unapplied pool',
     { pools: [one], later: [two] },
     asks({ loadBalancerIPs: '192.0.3.0' }),
     'poolHeldBack',
     /^pool "two"/,
   ],
   [
-    'the requested address is in use, whatever is held back',
+    'addressInUse for a requested address despite a blocked pool change',
     { pools: [one], later: [{ ...one, labels: { a: 'b' } }], others: [service('x')] },
     asks({ loadBalancerIPs: '192.0.2.0' }),
     'addressInUse',
     /belongs to default\/x/,
   ],
-  ['an unknown pool, whatever is held back', { pools: [one], later: [two] }, from('x'), 'unknownPool', /^unknown/],
-  ['an invalid request', { pools: [one], later: [six] }, asks({ loadBalancerIPs: 'x' }), 'invalidRequest', /^"x"/],
+  ['unknownPool despite a blocked pool change', { pools: [one], later: [two] }, from('x'), 'unknownPool', /^unknown/],
+  [
+    'invalidRequest despite a blocked pool change',
+    { pools: [one], later: [six] },
+    asks({ loadBalancerIPs: 'x' }),
+    'invalidRequest',
+    /^"x"/,
+  ],
 ]
 for (const [name, { pools, later, others = [] }, fields, code, words] of ROWS) {
-  test(`the reason: ${name}`, () => {
+  test(`findAllocation reports ${name}`, () => {
     const ledger = new Ledger(pools)
     if (later) ledger.heldBack = { later: new Ledger(later), error: 'IPAddressPool bad: x' }
     for (const other of others) assert.equal(converge(ledger, other).refusal, null, `${other.key} gets its address`)
@@ -143,14 +155,14 @@ for (const [name, { pools, later, others = [] }, fields, code, words] of ROWS) {
   })
 }
 
-test('a Service that may not share waits for room in the full pool', () => {
+test('findAllocation makes a Service that cannot share wait for capacity in the exhausted pool', () => {
   const ledger = new Ledger([one])
   converge(ledger, ingress)
   const found = allocate(ledger, requestOf(service('dns', { ...shared, ...local })))
   assert.deepEqual(!found.ok && found.waitsFor, ['one'])
 })
 
-test('an address that nobody uses any more is no reason', () => {
+test('findAllocation reports no sharing conflict for an address that its sharers have released', () => {
   const ledger = new Ledger([one])
   converge(ledger, ingress)
   ledger.release(ingress.key)

@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Which reason a Service hears. Often several things stand between a Service and an address, and the search for one
- * (allocate.ts) ends at the last of them. The Service hears of the one that its user can mend, and that is enough:
+ * Chooses which allocation error a Service reports. Often several causes prevent an allocation, and the search
+ * (allocate.ts) stops at the last of them. The Service reports the cause that its user can fix and whose fix is
+ * sufficient:
  *
- *  no address, because                  but                                            so the Service hears
- *  1 the pools are full                 others share one there under its key           what keeps it from sharing that one
- *  2 the pools lack a family            a pool with autoAssign off has it              autoAssignOff
- *  3 of anything else about its pools   a pool would do as its object is now,          poolHeldBack, with that error
- *                                       and an error holds this change back
- *  4 of anything else                                                                  the same
+ *   no address because            but                                                     reported error
+ *   1 the pools are exhausted     other Services share an address there under its key     the sharing conflict on that address
+ *   2 the pools lack a family     a pool with autoAssign off has the family               autoAssignOff
+ *   3 of another pool problem     the latest spec of a pool would work, but a             poolConfigStale, with that error
+ *                                 configuration error blocks the change
+ *   4 of any other problem                                                                that problem
  *
- * Row 3 applies to what rows 1 and 2 leave, so it gives way to what the Service itself has to change.
+ * Rule 3 applies to the errors that rules 1 and 2 leave, so a change that the Service itself needs takes precedence.
  */
 import { type Family, formatIp, type Ip, otherFamily } from '../lib/ip.ts'
 import type { Pool } from '../model/pool.ts'
@@ -32,7 +33,7 @@ import {
 } from './refusal.ts'
 import type { Request } from './request-types.ts'
 
-/** The refusal if `pools` are those that the Service may use, and none of them offered an address. */
+/** Returns the allocation failure for a Service that may use `pools` when none of them offered an address. */
 export function whyNothingFree(ledger: Ledger, request: Request, pools: readonly Pool[]): Found {
   const { service, pool: asked, stack } = request
   if (stack === null) return no(unknownFamily(service.headless))
@@ -47,7 +48,10 @@ export function whyNothingFree(ledger: Ledger, request: Request, pools: readonly
   return no(poolExhausted(asked, full), namesOf(suitable))
 }
 
-/** The refusal if the Service would get the bid, but a speaker reports its address `ip` as a gateway or the like. */
+/**
+ * Returns the allocation failure for a Service that would get the candidate if a speaker did not report its address
+ * `ip` as infrastructure, such as a gateway.
+ */
 export function whyWithheld(ledger: Ledger, request: Request, { pool, ips, ip }: Bid & Readonly<{ ip: Ip }>): Found {
   const fill = measureFill(ledger, pool, ip.family)
   const { code, message } = poolExhausted(request.pool, [
@@ -64,26 +68,31 @@ function measureFill(ledger: Ledger, pool: string, family: Family): Fill {
   return { pool, family, only, assigned, capacity, withheld, firstWithheld }
 }
 
-/** The refusal if no pool that assigns addresses automatically has what this Service needs. */
+/** Returns the allocation failure for a Service that no autoAssign pool can serve. */
 export function whyNoneAutomatic(ledger: Ledger, request: Request, candidates: readonly Pool[]): Found {
   const byName = ledger.pools.filter((pool) => !pool.autoAssign && mismatchOf(pool, request.service) === null)
   const helpful = byName.filter((pool) => suits(ledger, request, pool))
   if (helpful.length > 0) return no(autoAssignOff(namesOf(helpful)))
   const lacking = [...candidates, ...byName]
   if (lacking.length > 0) return whyNothingFree(ledger, request, lacking)
-  // A pool with autoAssign that allows this Service, but is no candidate, has a serviceAllocation that selects nothing.
+  // An autoAssign pool that allows this Service but is not a candidate has a serviceAllocation that selects nothing.
   const why = (pool: Pool) => mismatchOf(pool, request.service) ?? 'has a serviceAllocation that selects nothing'
   return no(noAvailablePool(ledger.pools.map((pool) => `pool ${pool.name} ${why(pool)}`)))
 }
 
-/** Whether the pool has addresses of the families that the Service needs, free or not. */
+/**
+ * Returns whether the pool contains addresses of the IP families that the Service needs, whether or not they are free.
+ */
 export function suits(ledger: Ledger, { service, stack }: Request, { name }: Pool): boolean {
   const families = stack === null ? [] : familiesOf(stack)
   const has = (family: Family) => ledger.fill(name, family).capacity > 0n
   return service.ipFamilyPolicy === 'PreferDualStack' ? families.some(has) : families.every(has)
 }
 
-/** Row 1. Null: there is no address that others share under the key of this Service. */
+/**
+ * Returns why the Service cannot share an address that other Services use with its sharing key (rule 1), or null if
+ * there is no such address.
+ */
 function whyNotShared(ledger: Ledger, request: Request, pools: readonly Pool[]): Found | null {
   const { terms, stack } = request
   for (const { name: pool } of pools) {
@@ -100,18 +109,25 @@ const ABOUT_POOLS: ReadonlySet<RefusalCode> = new Set(POOL_REFUSALS)
 
 type Refused = Found & { ok: false }
 
-/** Row 3: what becomes of the refusal `now`, if the same search in the pools that are held back ends with `later`. */
+/**
+ * Replaces the failure `now` with a poolConfigStale error if the pool changes that a configuration error blocks would
+ * resolve it (rule 3). `pending` is the result of the same search in those pools.
+ */
 export function unlessHeldBack(ledger: Ledger, { pool: asked }: Request, found: { now: Refused; later: Found }): Found {
   const { now, later } = found
   const { heldBack } = ledger
   if (!heldBack || !ABOUT_POOLS.has(now.refusal.code)) return now
-  // A requested pool that only exists there is the reason even if it lacks something: its own error may be about that.
+  // A requested pool that is not applied yet is the cause even if it cannot serve the Service, because its
+  // configuration error may be about exactly that.
   const isOnlyThere = !ledger.pool(asked) && heldBack.later.pool(asked) !== undefined
   const pool = later.ok && hasMore(ledger, heldBack.later, later) ? later.bid.pool : isOnlyThere ? asked : null
   return pool === null ? now : { ...now, refusal: poolHeldBack(pool, heldBack.error) }
 }
 
-/** `later` has none of its addresses in use: the change must bring more than there are in use now. */
+/**
+ * Returns whether the blocked change would provide more addresses than are in use now. The comparison is needed because
+ * the `pending` table has no allocations.
+ */
 function hasMore(ledger: Ledger, later: Ledger, { bid: { pool, ips } }: Found & { ok: true }): boolean {
   if (!ledger.pool(pool)) return true
   return ips.every(({ family }) => later.fill(pool, family).capacity > ledger.fill(pool, family).assigned)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Gives a Service without addresses those that it had last, as far as it may have them now. Nothing is booked here. */
+/**
+ * Gives a Service without addresses its previous addresses, as far as it may still use them. This file does not modify
+ * the allocation table.
+ */
 import { formatIp, type Ip } from '../lib/ip.ts'
 import { allocateExactly, type Found, no } from './admit.ts'
 import { familiesOf } from './family.ts'
@@ -12,7 +15,10 @@ import type { Request } from './request-types.ts'
 import { type ServiceEvent, warning } from './review.ts'
 import { isServedBy, isUnauthenticated, sentenceAbout } from './taken.ts'
 
-/** Those of its last addresses that the Service can have; null: none. */
+/**
+ * Returns the previous addresses that the Service can reuse, without those that an in-use hint rules out. Returns null
+ * if there are none.
+ */
 export function recalled(ledger: Ledger, request: Request): Bid | null {
   const bid = findLastAddresses(ledger, request)
   const ips = bid?.ips.filter((ip) => !isAvoided(ledger, request, ip)) ?? []
@@ -20,8 +26,9 @@ export function recalled(ledger: Ledger, request: Request): Bid | null {
 }
 
 /**
- * The same, with a new address for a family that the Service lacks then; null: that is not enough for the Service. A last
- * address with a hint is replaced from its own pool, so that the hint does not decide which pool the Service gets.
+ * Returns an allocation of the Service's previous addresses, completed with a new address for any missing IP family, or
+ * null if that does not satisfy the Service. A previous address with an in-use hint is replaced from the same pool, so
+ * that the hint does not decide which pool the Service gets.
  */
 export function recall(ledger: Ledger, request: Request): Bid | null {
   const { service, stack, terms } = request
@@ -36,7 +43,9 @@ export function recall(ledger: Ledger, request: Request): Bid | null {
   return ips.length === families.length || service.ipFamilyPolicy === 'PreferDualStack' ? { ...bid, ips } : null
 }
 
-/** The last addresses that the Service could have again if there were no hints; null: none. */
+/**
+ * Returns the previous addresses that the Service could reuse if in-use hints were ignored, or null if there are none.
+ */
 export function findLastAddresses(ledger: Ledger, request: Request): Bid | null {
   const bids = lastOf(ledger, request).flatMap((ip) => {
     const found = again(ledger, request, ip)
@@ -46,21 +55,27 @@ export function findLastAddresses(ledger: Ledger, request: Request): Bid | null 
   return first ? { ...first, ips: bids.flatMap(({ pool, ips }) => (pool === first.pool ? ips : [])) } : null
 }
 
-/** A hint is no proof, so it takes away neither a kept address nor one that the Service would share with another. */
+/**
+ * Returns whether an in-use hint rules out a previous address. A hint is not proof, so it rules out neither a retained
+ * address nor one that the Service would share with another Service.
+ */
 function isAvoided(ledger: Ledger, request: Request, ip: Ip): boolean {
   const taken = ledger.takenAt(ip)
   if (!taken || !isUnauthenticated(taken)) return false
   return !isOwnDespiteHint(ledger, request, ip) && !ledger.isLeased(formatIp(ip))
 }
 
-/** Whether the address is kept for the Service, or the Service had it last and is the name server that speakers report. */
+/**
+ * Returns whether the address is retained for the Service, or is its previous address and the Service is the name
+ * server that speakers report there.
+ */
 export function isOwnDespiteHint(ledger: Ledger, { service }: Request, ip: Ip): boolean {
   const [note, taken] = [ledger.promises.noteOf(service.key), ledger.takenAt(ip)]
   if (!note?.addresses.includes(formatIp(ip))) return false
   return note.state === 'Kept' || (taken !== undefined && isServedBy(taken, service))
 }
 
-/** The warning for a Service that gets `ips`, if another address was kept for it. */
+/** Returns a warning event if the Service is assigned `ips` although a different address was retained for it. */
 export function notTakenBack(ledger: Ledger, request: Request, ips: readonly Ip[]): readonly ServiceEvent[] {
   if (ledger.promises.noteOf(request.service.key)?.state !== 'Kept') return []
   const lost = lastOf(ledger, request).find((ip) => !ips.map(formatIp).includes(formatIp(ip)))
@@ -82,7 +97,7 @@ function again(ledger: Ledger, request: Request, ip: Ip): Found {
   const taken = ledger.takenAt(ip)
   if (taken && !isServedBy(taken, service) && !isUnauthenticated(taken))
     return no({ code: 'addressInUse', message: sentenceAbout(taken) })
-  // Unless the address is kept for it, the Service has no more right to it than any other.
+  // Unless the address is retained for the Service, the Service has no more right to it than any other.
   const promised = isKept ? undefined : ledger.promises.at(formatIp(ip))
   if (promised && terms.key === '') return no({ code: 'addressKept', message: `${formatIp(ip)} is ${promised.what}` })
   const pool = ledger.poolAt(ip)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Types of the allocation request that request.ts parses from a Service. */
+/** Defines the types of the IP allocation request that is parsed from a Service. */
 import type { Ip } from '../lib/ip.ts'
 import type { Reservation } from '../model/reservation.ts'
 import type { Service } from '../model/service.ts'

@@ -14,8 +14,8 @@ import type { Request, Wanted } from './request-types.ts'
 import { termsOf } from './sharing.ts'
 
 /**
- * Reads what a Service asks for. An invalid list of addresses becomes a refusal in `wanted`. Without `pools`,
- * spec.externalIPs asks for nothing, and reservations only count with a whole ledger.
+ * Parses the address request of a Service. An invalid address list becomes an error in `requested`. Without `pools`,
+ * spec.externalIPs is ignored. Reservations are applied only if `pools` is a full allocation table.
  */
 export function requestOf(service: Service, pools?: Pick<Ledger, 'poolAt'> | Ledger): Request {
   const wanted = wantedIps(service)
@@ -31,12 +31,12 @@ export function requestOf(service: Service, pools?: Pick<Ledger, 'poolAt'> | Led
   return refusal ? { ...resolved, wanted: { ok: false, refusal } } : resolved
 }
 
-/** Whether the Service leaves the choice of its addresses to us. */
+/** Returns whether the request is valid and names no address, so that the allocator chooses the addresses. */
 export function isOpen(wanted: Wanted): boolean {
   return wanted.ok && wanted.ips.length === 0
 }
 
-/** Those of spec.externalIPs that are in a pool with allowExternalIPs. */
+/** Returns the entries of spec.externalIPs that are in a pool with allowExternalIPs, as requested addresses. */
 function externalWish({ externalIps }: Service, pools: Pick<Ledger, 'poolAt'>): Wanted {
   const allowed = addressesIn(externalIps).filter((address) => {
     const ip = parseIp(address)
@@ -45,7 +45,10 @@ function externalWish({ externalIps }: Service, pools: Pick<Ledger, 'poolAt'>): 
   return allowed.length === 0 ? { ok: true, ips: [] } : parseList(allowed, 'spec.externalIPs')
 }
 
-/** A GlobalService asks for the address that clusters share. The Service itself may ask for the same one. */
+/**
+ * Returns the addresses that a Service requests, including the multi-cluster address that its GlobalService sets. The
+ * Service itself may request that same address.
+ */
 function wantedIps(service: Service): Wanted {
   const own = ownWish(service)
   const shared = service.annotations[FLEET_ADDRESS]

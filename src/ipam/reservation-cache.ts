@@ -7,28 +7,35 @@ import { isEntitled } from './promised.ts'
 import { Promises } from './promises.ts'
 
 /**
- * Tracks for whom addresses are reserved or retained, so that they are not announced for another tenant's Gateway.
- * An address that will be retained already counts while its Service exists. Otherwise it would be unprotected from the deletion
- * of the Service until a controller has recorded that.
+ * Tracks for which Services addresses are reserved or retained, so that they are not announced for another tenant's
+ * Gateway. An address that will be retained is already treated as retained while its Service exists. Otherwise it would
+ * be unprotected from the deletion of the Service until a controller has recorded the deletion.
  */
 export class ReservationCache {
   readonly #reservations = new Promises(() => [])
   /** The retained addresses of each Service. */
   readonly #retained = new Map<string, readonly string[]>()
-  /** Indexes only those that `#isListed` accepts. In most clusters no pool lists a class, and the index stays empty. */
+  /**
+   * Indexes only the retained addresses that `#isListed` accepts. In most clusters no pool sets spec.announceClasses,
+   * and the index stays empty.
+   */
   readonly #retainedFor = new AddressLists()
   readonly #isListed: (address: string) => boolean
 
-  /** `isListed` says whether the pool of an address has spec.announceClasses. Call `reindex` when its answers change. */
+  /**
+   * Creates an empty cache. `isListed` returns whether the pool of an address has spec.announceClasses. Call `reindex`
+   * when its results change.
+   */
   constructor(isListed: (address: string) => boolean) {
     this.#isListed = isListed
   }
 
+  /** Rebuilds the index of retained addresses after the pools with spec.announceClasses have changed. */
   reindex(): void {
     for (const [service, addresses] of this.#retained) this.#retainedFor.set(service, addresses.filter(this.#isListed))
   }
 
-  /** Takes an event about an AddressReservation. Returns the addresses whose owner may have changed. */
+  /** Applies a watch event for an AddressReservation. Returns the addresses whose owner may have changed. */
   apply({ type, object }: ObjectEvent): readonly string[] {
     const { name } = object.metadata
     if (isNote(refOf(object))) {
@@ -41,7 +48,10 @@ export class ReservationCache {
     return [...(before?.addresses ?? []), ...(reservation?.addresses ?? [])]
   }
 
-  /** Whether the Service (`namespace/name`) of another class may use the address (canonical text). */
+  /**
+   * Returns whether a Service (`namespace/name`) of another loadBalancerClass may use the address, given in canonical
+   * text form.
+   */
   permits(service: string, address: string): boolean {
     return isEntitled(service, this.#reservations.reservationsOf(address)[0], this.#retainedFor.all(address))
   }

@@ -16,57 +16,77 @@ const door = (fields: Partial<Reservation> = {}) =>
 const addressOf = (cluster: Cluster, key: string) => cluster.ledger.leaseOf(key)?.ips.join()
 
 const BINDING: readonly (readonly [string, Reservation, Service, string | RegExp])[] = [
-  ['the annotation binds it', door(), service('shop/web', binds()), '192.0.2.1'],
-  ['its namespaces may ask by name', door(), service('shop/web', asks({ loadBalancerIPs: '192.0.2.1' })), '192.0.2.1'],
-  ['automatic allocation passes over it', door(), service('shop/web'), '192.0.2.2'],
-  ['spec.service needs no annotation', door({ service: 'bank/web' }), service('bank/web'), '192.0.2.1'],
-  ['a pool gives its next address', door({ addresses: [], pool: 'q' }), service('shop/web', binds()), '198.51.100.1'],
+  ['a Service binds it by annotation', door(), service('shop/web', binds()), '192.0.2.1'],
   [
-    'a Service takes the families that it has',
+    'a Service in an allowed namespace may request its address',
+    door(),
+    service('shop/web', asks({ loadBalancerIPs: '192.0.2.1' })),
+    '192.0.2.1',
+  ],
+  ['automatic allocation skips its address', door(), service('shop/web'), '192.0.2.2'],
+  ['the Service in spec.service needs no annotation', door({ service: 'bank/web' }), service('bank/web'), '192.0.2.1'],
+  [
+    'gets the next free address of spec.pool',
+    door({ addresses: [], pool: 'q' }),
+    service('shop/web', binds()),
+    '198.51.100.1',
+  ],
+  [
+    'a Service gets only the reserved addresses of its IP families',
     door({ addresses: [], pool: 'p' }),
     service('shop/web', { ...binds(), ...ipv6 }),
     '2001:db8::',
   ],
-  ['PreferDualStack accepts one address', door(), service('shop/web', { ...binds(), ...dual }), '192.0.2.1'],
   [
-    'RequireDualStack does not',
+    'a PreferDualStack Service accepts a single reserved address',
+    door(),
+    service('shop/web', { ...binds(), ...dual }),
+    '192.0.2.1',
+  ],
+  [
+    'a RequireDualStack Service is denied a single reserved address',
     door(),
     service('shop/web', { ...binds(), ...requireDual }),
     /has only 192.0.2.1; make/,
   ],
-  ['an unknown name', door(), service('shop/web', binds('dor')), /^there is no AddressReservation "dor"; correct/],
   [
-    'a foreign name',
+    'binding an unknown name fails',
+    door(),
+    service('shop/web', binds('dor')),
+    /^there is no AddressReservation "dor"; correct/,
+  ],
+  [
+    'binding from another namespace fails',
     door(),
     service('bank/web', binds()),
     /^AddressReservation door is not for namespace bank; an administrator can add/,
   ],
   [
-    'a foreign address',
+    'requesting its address from another namespace fails',
     door(),
     service('bank/web', asks({ loadBalancerIPs: '192.0.2.1' })),
     /which is not for namespace bank/,
   ],
   [
-    'a pool that vanished',
+    'binding fails when spec.pool does not exist',
     door({ pool: 'gone' }),
     service('shop/web', binds()),
     /there is no pool "gone"; create the pool, or change spec.pool$/,
   ],
   [
-    'an address of no pool',
+    'binding fails when its address is in no pool',
     door({ addresses: ['203.0.113.1'] }),
     service('shop/web', binds()),
     /no pool hands out 203.0.113.1; add the address/,
   ],
   [
-    'an address of another pool',
+    'binding fails when its address is outside spec.pool',
     door({ pool: 'q' }),
     service('shop/web', binds()),
     /belongs to pool p; change spec.pool$/,
   ],
   [
-    'that of another Service',
+    'binding fails when spec.service names another Service',
     door({ service: 'shop/old' }),
     service('shop/web', binds()),
     /kubectl metallb move shop\/old shop\/web$/,
@@ -74,7 +94,7 @@ const BINDING: readonly (readonly [string, Reservation, Service, string | RegExp
 ]
 
 for (const [name, one, binder, expected] of BINDING) {
-  test(`reserved: ${name}`, () => {
+  test(`AddressReservation: ${name}`, () => {
     const cluster = new Cluster(POOLS)
     cluster.reserve(one)
     cluster.apply(binder)
@@ -83,7 +103,7 @@ for (const [name, one, binder, expected] of BINDING) {
   })
 }
 
-test('reserved: of two Services that bind one name, the second keeps what it has until the first is gone', () => {
+test('AddressReservation: a second Service that binds it keeps its old address until the first is deleted', () => {
   const cluster = new Cluster(POOLS, [service('shop/b', holds('192.0.2.5'))])
   cluster.reserve(door())
   cluster.apply(service('shop/a', binds()))
@@ -102,7 +122,7 @@ test('reserved: of two Services that bind one name, the second keeps what it has
   })
 })
 
-test('reserved: a new reservation takes nothing away, a full pool does not give it up, and its deletion frees the address', () => {
+test('AddressReservation: evicts no Service, is not reassigned by an exhausted pool, and frees its address on deletion', () => {
   const cluster = new Cluster([pool('p', '192.0.2.1/32')], [service('bank/web')])
   cluster.reserve(door())
   assert.equal(addressOf(cluster, 'bank/web'), '192.0.2.1')
@@ -113,7 +133,7 @@ test('reserved: a new reservation takes nothing away, a full pool does not give 
   assert.equal(addressOf(cluster, 'bank/web'), '192.0.2.1')
 })
 
-test('reserved: of two reservations of one address, the older one counts', () => {
+test('AddressReservation: the older of two reservations of one address takes effect', () => {
   const cluster = new Cluster(POOLS, [service('shop/web', binds('copy'))])
   cluster.reserve(door())
   cluster.reserve(door({ name: 'copy', createdMs: 1 }))
@@ -130,33 +150,37 @@ const sibling = service('shop/udp', { ...holds('192.0.2.1'), ...shares('k', 'UDP
 const sharing = old(shares('k', 'TCP/53'))
 
 const MOVES: readonly (readonly [string, readonly Service[], RegExp | null])[] = [
-  ['between two Services', [old(), next()], null],
-  ['from a Service that asks for the address', [old(asks({ loadBalancerIPs: '192.0.2.1' })), next()], null],
-  ['from a Service that binds the reservation', [old(binds()), next()], null],
-  ['beside a Service that shares the address', [sharing, sibling, next(shares('k', 'TCP/53'))], null],
-  ['to a Service that could share with the old one', [sharing, next(shares('k', 'TCP/80'))], null],
+  ['succeeds between two Services', [old(), next()], null],
+  ['succeeds from a Service that requests the address', [old(asks({ loadBalancerIPs: '192.0.2.1' })), next()], null],
+  ['succeeds from a Service that binds the reservation', [old(binds()), next()], null],
+  ['succeeds while a third Service shares the address', [sharing, sibling, next(shares('k', 'TCP/53'))], null],
+  ['succeeds to a Service that could share with the source', [sharing, next(shares('k', 'TCP/80'))], null],
   [
     'a port is in use',
     [sharing, sibling, next(shares('k', 'UDP/53'))],
     /kept by shop\/udp\): port UDP\/53 is already in use .*: change the port/,
   ],
-  ['the sharing key differs', [sharing, sibling, next(shares('m', 'TCP/53'))], /is not shared under the key "m"/],
+  ['the sharing keys differ', [sharing, sibling, next(shares('m', 'TCP/53'))], /is not shared under the key "m"/],
   [
-    'a Service of two families cannot share it',
+    'a dual-stack target cannot share the address',
     [sharing, sibling, next({ ...dual, ...holds('192.0.2.5', '2001:db8::5') })],
     /^edge\/new cannot have the address \(used or kept by shop\/udp\)/,
   ],
-  ['the family differs', [old(), next({ ...ipv6, ...holds('2001:db8::5') })], /add IPv4 to spec.ipFamilies/],
+  ['the IP families differ', [old(), next({ ...ipv6, ...holds('2001:db8::5') })], /add IPv4 to spec.ipFamilies/],
   [
-    'another address is asked for',
+    'the target requests another address',
     [old(), next(asks({ loadBalancerIPs: '192.0.2.5' }))],
     /asks for 192.0.2.5, .* remove that request/,
   ],
-  ['there is no such Service', [old()], /^edge\/new cannot have the address: it is no Service of type LoadBalancer/],
+  [
+    'the target Service does not exist',
+    [old()],
+    /^edge\/new cannot have the address: it is no Service of type LoadBalancer/,
+  ],
 ]
 
 for (const [name, services, refusal] of MOVES) {
-  test(`moved: ${refusal ? 'nothing if ' : ''}${name}`, () => {
+  test(`address move ${refusal ? 'changes nothing when ' : ''}${name}`, () => {
     const cluster = new Cluster(POOLS, services)
     const leases = () => services.map(({ key }) => addressOf(cluster, key))
     const before = leases()
@@ -169,7 +193,7 @@ for (const [name, services, refusal] of MOVES) {
   })
 }
 
-test('moved: the address of a deleted Service, and back', () => {
+test('address move transfers the retained address of a deleted Service and can be reversed', () => {
   const cluster = new Cluster(POOLS, [old(), next()])
   cluster.delete('shop/old')
   cluster.reserve(move)
@@ -179,7 +203,7 @@ test('moved: the address of a deleted Service, and back', () => {
   assert.deepEqual([addressOf(cluster, 'edge/new'), addressOf(cluster, 'shop/old')], ['192.0.2.2', '192.0.2.1'])
 })
 
-test('moved: the leader dies when both Services have the former address of the new one, and the move is refused by then', () => {
+test("address move leaves one holder when the leader crashed with both Services on the target's old address and the move is then rejected", () => {
   const cluster = new Cluster(POOLS, [old(holds('192.0.2.5'))])
   cluster.reserve(move)
   cluster.find(next(asks({ loadBalancerIPs: '192.0.2.5' })))
@@ -188,20 +212,20 @@ test('moved: the leader dies when both Services have the former address of the n
 
 const both = (port: string) => ({ ...holds('192.0.2.5'), ...shares('k', port) })
 
-test('moved: while a move is refused, its two Services cannot take ports of an address that they share', () => {
+test("address move that is rejected does not let the target take the source's port on a shared address", () => {
   const cluster = new Cluster(POOLS, [old(both('TCP/53')), next(both('UDP/53'))])
   cluster.reserve({ ...move, pool: 'gone' })
   cluster.apply(next(both('TCP/53')))
   assert.deepEqual([...cluster.ledger.holdersOf('192.0.2.5')], ['shop/old'])
 })
 
-test('reserved: a Service of two families keeps the address of the family that its new reservation lacks', () => {
+test('AddressReservation: a dual-stack Service keeps its address of the family that a new reservation does not cover', () => {
   const cluster = new Cluster(POOLS, [service('shop/web', { ...dual, ...holds('192.0.2.1', '2001:db8::5') })])
   cluster.reserve(door({ service: 'shop/web' }))
   assert.equal(addressOf(cluster, 'shop/web'), '192.0.2.1,2001:db8::5')
 })
 
-test('reserved: a sharing key alone does not give the address of the family that the owner lacks', () => {
+test('AddressReservation: a sharing key alone does not grant the address of a family that the owner does not use', () => {
   const cluster = new Cluster(POOLS, [service('shop/web')])
   cluster.reserve(door({ addresses: ['192.0.2.1', '2001:db8::1'], service: 'shop/web' }))
   const asking = asks({ 'allow-shared-ip': 'k', loadBalancerIPs: '2001:db8::1' })
@@ -211,7 +235,7 @@ test('reserved: a sharing key alone does not give the address of the family that
   assert.equal(addressOf(cluster, 'shop/udp'), '2001:db8::1')
 })
 
-test('reserved: a Service that binds it in order to share gets the address when the owner comes', () => {
+test('AddressReservation: a Service that binds it for sharing gets the address once the owner is created', () => {
   const cluster = new Cluster(POOLS)
   cluster.reserve(door({ service: 'shop/web' }))
   const udp = shares('k', 'UDP/53')

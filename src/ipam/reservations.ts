@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Follows the reservations of administrators: wakes the Services that a change concerns, chooses addresses for those that
- * only name a pool, and says who has each one. A move needs nothing here: promised.ts lets spec.service take the addresses.
+ * Tracks AddressReservations: requeues the Services that a change affects, assigns addresses to reservations that only
+ * name a pool, and computes the status of each reservation. Moves need no code here, because promised.ts lets
+ * spec.service take over the addresses.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -16,7 +17,7 @@ import type { Lease, Ledger } from './ledger.ts'
 import { displacedBy, findMoveSource, isWithOwner, reservationFor, whyUnusable } from './promised.ts'
 import { requestOf } from './request.ts'
 
-/** What the status of a reservation says. `service` has the addresses; '': none has. */
+/** Status of an AddressReservation. `service` is the key of the Service that has the addresses, or '' if none does. */
 export type ReservationState = Readonly<{
   addresses: readonly string[]
   state: 'InUse' | 'Reserved' | 'Refused'
@@ -26,23 +27,26 @@ export type ReservationState = Readonly<{
 
 type Hooks = Readonly<{
   serviceOf(key: string): Service | undefined
-  /** The Service needs a new decision. */
+  /** Marks the Service for reconciliation. */
   touch(key: string): void
   free(pools: readonly string[]): void
-  /** A reservation of the address was created, changed or deleted. */
+  /** Called when a reservation of the address is created, changed or deleted. */
   onOwnerChange(address: string): void
 }>
 
+/** Applies AddressReservation changes to the allocation table and computes the status of each reservation. */
 export class Reservations {
-  /** The names of those whose state may have changed. Whoever stores the states empties this set. */
+  /**
+   * Names of the reservations whose status may have changed. The component that writes the statuses clears this set.
+   */
   readonly changed = new Set<string>()
   readonly #ledger: Ledger
   readonly #hooks: Hooks
-  /** The name in the annotation of each Service that has it. */
+  /** The reservation name in the binding annotation of each Service that has one. */
   readonly #binders = new AddressLists()
-  /** The spec.takeFrom of each reservation that has one. */
+  /** The spec.takeFrom of each reservation that sets it. */
   readonly #sources = new AddressLists()
-  /** Those that only name a pool, and have no address yet. */
+  /** Names of the reservations that only name a pool and have no address yet. */
   readonly #open = new Set<string>()
 
   constructor(ledger: Ledger, hooks: Hooks) {
@@ -50,7 +54,10 @@ export class Reservations {
     this.#hooks = hooks
   }
 
-  /** Takes a new, changed or deleted (null) reservation. Addresses that were chosen for it stay, even if not stored yet. */
+  /**
+   * Adds, updates or (with null) deletes a reservation. Addresses that were already chosen for it are preserved, even
+   * if they are not stored in its status yet.
+   */
   set(name: string, given: Reservation | null): void {
     const { promises } = this.#ledger
     const before = promises.reservation(name) ?? null
@@ -69,30 +76,36 @@ export class Reservations {
     }
   }
 
-  /** The pools have changed. */
+  /** Marks the status of all reservations as changed after a pool change. */
   configured(): void {
     for (const { name } of this.#ledger.promises.reservations()) this.changed.add(name)
   }
 
-  /** Takes a Service before it is decided on. */
+  /** Records which reservation a Service binds. Call it before the Service is converged. */
   seen({ key, annotations }: Service): void {
     const name = annotations[BINDS]
     this.#bind(key, name === undefined ? [] : [name])
   }
 
-  /** The Service was deleted, and had these addresses. */
+  /** Handles the deletion of a Service that had these addresses. */
   gone(key: string, addresses: readonly string[]): void {
     this.#bind(key, [])
     this.#note([key, ...addresses])
   }
 
-  /** A Service that no longer binds a reservation leaves its status.boundServices. */
+  /**
+   * Updates the reservations that a Service binds. A reservation that it no longer binds is marked changed, so that the
+   * Service is removed from status.boundServices.
+   */
   #bind(key: string, names: readonly string[]): void {
     for (const name of this.#binders.get(key)) if (!names.includes(name)) this.changed.add(name)
     this.#binders.set(key, names)
   }
 
-  /** Takes a verdict; `service` has the addresses from before. */
+  /**
+   * Updates reservations after a Service was converged, and requeues the affected Services. `service` still has its
+   * previous addresses.
+   */
   settled(service: Service, lease: Lease | null): void {
     const had = addressesOf(service)
     if (!this.#note([service.key, ...had, ...(lease?.ips ?? [])])) return
@@ -102,12 +115,15 @@ export class Reservations {
     const from = this.#hooks.serviceOf(displacedBy(request))
     if (from && addressesOf(from).some((address) => lease?.ips.includes(address))) this.#hooks.touch(from.key)
     if (!lease || lease.ips.join() === had.join()) return
-    // Those that share the addresses may come now.
+    // Services that share the reserved addresses with the owner can get them now.
     this.#hooks.free([lease.pool])
     for (const key of this.#binders.all(reservation.name)) if (key !== service.key) this.#hooks.touch(key)
   }
 
-  /** Chooses addresses for the reservations that lack them. Call it when all that Services keep is booked. */
+  /**
+   * Chooses addresses for the reservations that have none. Call it once all addresses that Services keep are in the
+   * allocation table.
+   */
   choose(): void {
     for (const name of this.#open) {
       const reservation = this.#ledger.promises.reservation(name)
@@ -122,7 +138,7 @@ export class Reservations {
     }
   }
 
-  /** What the status of this reservation should say; null: there is no such reservation. */
+  /** Returns the desired status of a reservation, or null if the reservation does not exist. */
   stateOf(name: string): ReservationState | null {
     const reservation = this.#ledger.promises.reservation(name)
     if (!reservation) return null
@@ -134,8 +150,9 @@ export class Reservations {
   }
 
   /**
-   * Returns the history that the status of this reservation should record. `readStored` returns the addresses that the API server
-   * reports for a Service. Decisions that are not written yet do not count, because the next leader has to finish them.
+   * Returns the move and binding history to record in a reservation's status. `readStored` returns the addresses that
+   * the API server reports for a Service. Decisions that are not written yet are ignored, because the next leader would
+   * have to complete them.
    */
   buildHistory(name: string, readStored: (key: string) => readonly string[]): ReservationHistory | null {
     const reservation = this.#ledger.promises.reservation(name)
@@ -153,13 +170,19 @@ export class Reservations {
     return { movedFrom, movedTo, boundServices }
   }
 
-  /** The API server reports a new status of this Service, so the history of its reservations may have changed. */
+  /**
+   * Marks a Service's reservations as changed when the API server reports a new status for it, because their history
+   * may have changed.
+   */
   onServiceStored(key: string): void {
     for (const name of [...this.#binders.get(key), ...this.#sources.all(key)]) this.changed.add(name)
     this.#note([key])
   }
 
-  /** Null also while spec.service does not exist and nobody else has the addresses: they wait for it. */
+  /**
+   * Returns why the Service in spec.service does not have the reserved addresses, or null if it has them. Also returns
+   * null while that Service does not exist and no other Service has the addresses.
+   */
   #whyNotWithOwner({ service: key, addresses, takeFrom }: Reservation, holder: string): string | null {
     if (key === '' || key === holder) return null
     const service = this.#hooks.serviceOf(key)
@@ -171,7 +194,7 @@ export class Reservations {
     const request = requestOf(service, this.#ledger)
     const found = request.wanted.ok ? allocateExactly(this.#ledger, request, request.wanted.ips) : request.wanted
     if (found.ok) return `${cannot}: its events say why`
-    // Only administrators read this status, so it names the Services that the refusal leaves out.
+    // Only administrators read this status, so it names the Services that the allocation error omits.
     const hidden = addresses
       .flatMap((address) => [
         ...this.#ledger.holdersOf(address),
@@ -182,7 +205,10 @@ export class Reservations {
     return `${cannot}${others}: ${found.refusal.message}`
   }
 
-  /** A Service that binds the reservation brings its addresses along. The last leader may have chosen them, and died. */
+  /**
+   * Returns the addresses that a Service bound to the reservation already has in its pool, so that the reservation
+   * adopts them. The previous leader may have chosen them and crashed before storing them.
+   */
   #heldByBinder({ name, pool, namespaces, service }: Reservation): readonly string[] {
     const permitted = this.#binders.all(name).filter((key) => namespaces.some((one) => key.startsWith(`${one}/`)))
     const leases = [service, ...permitted.toSorted()].flatMap((key) => this.#ledger.leaseOf(key) ?? [])
@@ -190,7 +216,7 @@ export class Reservations {
     return ips.filter((address) => this.#ledger.promises.reservationsOf(address).length === 0)
   }
 
-  /** Returns whether some reservation has one of these addresses or Services. */
+  /** Marks the reservations of these addresses or Services as changed. Returns whether there are any. */
   #note(addressesAndServices: readonly string[]): boolean {
     const concerned = addressesAndServices.flatMap((what) => this.#ledger.promises.reservationsOf(what))
     for (const { name } of concerned) this.changed.add(name)

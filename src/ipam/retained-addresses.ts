@@ -1,17 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 import { first, insert, remove, sizeOf, type Tree } from './sorted-tree.ts'
 
-/** Ranks are smaller than 2 to this power: a time of at most 48 bits, followed by a position of 130 bits. */
+/**
+ * Upper bound on the width of a rank in bits. A rank is a timestamp of at most 48 bits followed by a position of 130
+ * bits.
+ */
 const RANK_BITS = 192n
 
 /**
- * The retained addresses of one pool and family that no Service uses, in the order in which a full pool reassigns them. An
- * address is represented by its rank, which is lowest for the one that has been retained longest. Every call costs O(log n).
- * If several namespaces retain an address, its `namespace` lists them with commas, and the list counts as one more namespace.
+ * Orders the retained, unused addresses of one pool and IP family for reassignment when the pool is exhausted. An
+ * address is represented by its rank, which is lowest for the address retained longest. Every call costs O(log n). If
+ * several namespaces retain an address, its `namespace` is a comma-separated list, which is treated as one more
+ * namespace.
  */
 export class RetainedAddresses {
   readonly #ranksByNamespace = new Map<string, Tree<null>>()
-  /** The lowest rank of each namespace. The namespace that retains most comes first. */
+  /** The lowest rank of each namespace, ordered so that the namespace that retains most addresses comes first. */
   #oldestOfEach: Tree<bigint> = null
   /** For each namespace, the addresses that it retains together with other namespaces. */
   readonly #sharedRanks = new Map<string, Tree<null>>()
@@ -29,15 +33,16 @@ export class RetainedAddresses {
     this.#update(namespace, (ranks) => remove(ranks, rank))
   }
 
-  /** How many addresses the namespace retains. */
+  /** Returns how many addresses the namespace retains. */
   count(namespace: string): number {
     return sizeOf(this.#ranksByNamespace.get(namespace) ?? null)
   }
 
   /**
-   * Returns the rank of the address that a Service of this namespace gets from a full pool: the oldest of its own namespace, then
-   * the oldest that it retains together with others, or else the oldest of the namespace that retains most. Without the second step,
-   * a tenant with two namespaces could take one address after the other. Undefined if no address is retained.
+   * Returns the rank of the address that an exhausted pool reassigns to a Service of this namespace, or undefined if no
+   * address is retained. The order is: the oldest address of that namespace, the oldest that it retains together with
+   * other namespaces, and the oldest of the namespace that retains most. Without the second step, a tenant with two
+   * namespaces could take all retained addresses one by one.
    */
   findNext(namespace: string): bigint | undefined {
     const own = this.#ranksByNamespace.get(namespace) ?? this.#sharedRanks.get(namespace) ?? null

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** An address is retained from the moment its Service loses it, whatever the order of the Services that are reconciled together. */
+/**
+ * Tests that an address is retained from the moment its Service loses it, regardless of the order of the Services in a
+ * reconcile pass.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { asks, holds, pool, service } from '../../test/ipam/objects.ts'
@@ -11,7 +14,7 @@ const POOLS = [pool('p', '192.0.2.1-192.0.2.9', { keepMs: 3_600_000 })]
 const askFor = (address: string) => asks({ loadBalancerIPs: address })
 const createRival = (more: Partial<Service> | null) => (more ? [service('tenant/x', more)] : [])
 
-/** Reconciles each batch of Services, with the status that they have, in one pass. Returns the allocator afterwards. */
+/** Reconciles each batch of Services, with their given status, in one pass per batch. Returns the allocator. */
 function reconcileBatches(...batches: readonly (readonly Service[])[]): Allocator<Applicant> {
   const applicants = new Map<string, Applicant>()
   const allocator = new Allocator(applicants)
@@ -26,23 +29,23 @@ function reconcileBatches(...batches: readonly (readonly Service[])[]): Allocato
   return allocator
 }
 
-/** What happens to the owner, and whether it has the address afterwards. */
+/** Each case is a change to the owner, and whether the owner has the address afterwards. */
 const LOSSES: readonly (readonly [string, Partial<Service>, boolean])[] = [
   ['becomes a ClusterIP Service', { type: 'ClusterIP' }, false],
-  ['asks for an address of no pool', { ...holds(OWNED), ...askFor('10.0.0.1') }, false],
-  ['asks for an unknown pool', { ...holds(OWNED), ...asks({ 'address-pool': 'typo' }) }, false],
-  ['asks for the address and loses its status', askFor(OWNED), true],
+  ['requests an address outside all pools', { ...holds(OWNED), ...askFor('10.0.0.1') }, false],
+  ['requests an unknown pool', { ...holds(OWNED), ...asks({ 'address-pool': 'typo' }) }, false],
+  ['requests the address and loses its status', askFor(OWNED), true],
 ]
 
-/** The other Service before the owner's change, and its own change in the same pass. */
+/** Each case is the competing Service before the owner's change, and its change in the same pass. */
 const RIVALS: readonly (readonly [string, Partial<Service> | null, Partial<Service> | null])[] = [
-  ['waits for it', askFor(OWNED), null],
+  ['is pending on the address', askFor(OWNED), null],
   ['is created', null, {}],
-  ['gives up another address for it', holds(OTHER), { ...holds(OTHER), ...askFor(OWNED) }],
+  ['releases another address to request it', holds(OTHER), { ...holds(OTHER), ...askFor(OWNED) }],
 ]
 
 for (const [loss, fields, isBack] of LOSSES) {
-  test(`Allocator: no older Service of another namespace gets the address of a Service that ${loss}`, () => {
+  test(`Allocator does not give an older Service in another namespace the address of a Service that ${loss}`, () => {
     for (const [name, before, change] of RIVALS) {
       const { ledger } = reconcileBatches(
         [service('bank/web', { ...holds(OWNED), createdMs: 1 }), ...createRival(before)],
@@ -54,7 +57,7 @@ for (const [loss, fields, isBack] of LOSSES) {
   })
 }
 
-test('Allocator: two namespaces can swap their addresses in one pass, although the pool has keepFor', () => {
+test('Allocator lets two namespaces swap addresses in one pass although the pool has retainFor', () => {
   const { ledger } = reconcileBatches(
     [service('bank/web', holds(OWNED)), service('tenant/x', holds(OTHER))],
     [

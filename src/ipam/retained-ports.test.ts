@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A tenant who shares an address must not be able to keep the deleted Service of another namespace from coming back to it. */
+/**
+ * Tests that a tenant that shares an address cannot prevent a deleted Service of another namespace from getting the
+ * address back.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
@@ -9,7 +12,7 @@ import { Allocator, type Applicant } from './allocator.ts'
 
 const ADDRESS = '192.0.2.1'
 const POOLS = [pool('p', '192.0.2.1-192.0.2.20', { keepMs: 3_600_000 })]
-/** More ports than a note stores. */
+/** More ports than a retention record stores. */
 const MANY_PORTS = Array.from({ length: 200 }, (_, at) => `TCP/${10_000 + at}`)
 const OWNER = service('bank/web', { ...asks({ 'allow-shared-ip': 'k' }), ...ports('TCP/443') })
 
@@ -23,7 +26,7 @@ const tenantSteps = fc.record({
   sharingKey: fc.constantFrom('k', 'k', 'other', ''),
 })
 
-test('Allocator: whatever a sharer of another namespace does, a recreated Service gets its retained address back', () => {
+test('Allocator returns a retained address to a recreated Service regardless of what a sharer in another namespace does', () => {
   const joins = fc.constantFrom(['TCP/8080'], MANY_PORTS)
   const property = fc.property(joins, fc.array(tenantSteps, { maxLength: 6 }), (firstPorts, steps) => {
     const cluster = new Cluster(POOLS, [OWNER])
@@ -45,13 +48,13 @@ test('Allocator: whatever a sharer of another namespace does, a recreated Servic
 })
 
 const AFTER_FAILOVER = [
-  ['a sharer that took the port while no controller led loses the address', ['TCP/8080'], false],
-  ['a Service that was given the address keeps it in spite of a stale note', ['TCP/443'], true],
-  ['the same if its own note was not written either', null, true],
+  ['evicts a sharer that took a retained port while there was no leader', ['TCP/8080'], false],
+  ['lets a Service keep an allocated address despite a stale retention record', ['TCP/443'], true],
+  ['lets a Service keep an address despite a stale retention record when its own record was never written', null, true],
 ] as const
 
 for (const [title, notedPorts, keeps] of AFTER_FAILOVER) {
-  test(`Allocator: ${title}`, () => {
+  test(`after a failover, Allocator ${title}`, () => {
     const holder = { ...createSharer('tenant/x', ['TCP/443']), ...holds(ADDRESS) }
     const allocator = new Allocator(
       new Map<string, Applicant>([[holder.key, { service: holder, readable: true, said: null }]]),

@@ -12,33 +12,36 @@ import type { Taken } from './taken.ts'
 
 type Left = Readonly<{ position: bigint; ports: readonly string[]; isLast: boolean }>
 
-/** Why an address is not simply free. */
+/** Reason why an address is not freely assignable: it is excluded, reserved or retained. */
 export type Mark = Taken | (Promised & Pick<Taken, 'ip'>)
 
-/** Kept addresses are ordered by time and hinted ones by the strength of the hint, and both then by position. */
+/**
+ * Number of low bits of a rank that hold the address position. The high bits order retained addresses by time and
+ * hinted addresses by the strength of the hint.
+ */
 const POSITION_BITS = 130n
 
-/** One family of one pool: which Services use which address, and which address comes next. */
+/** Tracks one IP family of one pool: which Services use which address, and which address is allocated next. */
 export class Room {
   readonly family: Family
-  /** How many addresses can be assigned. */
+  /** Total number of addresses that the pool can assign in this IP family. */
   readonly capacity: bigint
   readonly #free: FreeRanges
   readonly #usages = new Map<bigint, Usage>()
-  /** Addresses that are not free although they may have no user (`Ledger.reserve`). */
+  /** Addresses that are not free although they may have no allocation (see `AllocationTable.setUnmanagedAddresses`). */
   readonly #reserved = new Set<bigint>()
-  /** Addresses that something else than a Service has (taken.ts), or that are promised. They are never in `#free`. */
+  /** Addresses that are excluded (taken.ts), reserved or retained. They are never in `#free`. */
   readonly #taken = new Map<bigint, Mark>()
-  /** Those without a user that a hint says are in use, weak hints first (`#rankOf`). */
+  /** Unassigned addresses with an in-use hint, ordered by `#getRank` so that weak hints come first. */
   #hinted: Positions = null
-  /** Those without a user that are kept, by `#rankOf`. */
+  /** Unassigned addresses that are retained, ordered by `#getRank`. */
   readonly #kept = new RetainedAddresses()
-  /** The positions of the others without a user. */
+  /** Positions of the remaining unassigned addresses in `#states`, which are never allocated automatically. */
   #withheld: Positions = null
-  /** Those of `#withheld` of which only a speaker says so. */
+  /** The subset of `#withheld` that is excluded only because of a speaker's report. */
   #reported: Positions = null
   #assigned = 0n
-  /** By `key` of the terms, and once more by the sharing key alone (`anyTerms`). */
+  /** Shared addresses, indexed both by the combined `key` and by the sharing key alone (`anyTerms`). */
   readonly #shared = new Map<string, SharedAddresses>()
 
   constructor(pool: Pool, family: Family) {
@@ -47,31 +50,32 @@ export class Room {
     this.#free = new FreeRanges(pool, family)
   }
 
-  /** The number of different addresses in use or reserved; a shared one counts once. */
+  /** Number of distinct addresses that are allocated or unmanaged. A shared address is counted once. */
   get assigned(): bigint {
     return this.#assigned
   }
 
-  /** The number of addresses that are not assigned, and that no Service gets unless it asks for them. */
+  /** Number of unassigned addresses that a Service gets only on explicit request. */
   get withheld(): bigint {
     return BigInt(sizeOf(this.#withheld))
   }
 
-  /** The number of addresses that are kept for deleted Services, and have no user. */
+  /** Number of addresses that are retained for deleted Services and are not in use. */
   get kept(): number {
     return this.#kept.size
   }
 
-  /** Who has the first withheld address. */
+  /** State of the first withheld address, which error messages give as an example. */
   get firstWithheld(): Mark | undefined {
     const entry = first(this.#withheld)
     return entry ? this.#taken.get(this.#free.addressAt(entry.key)) : undefined
   }
 
   /**
-   * The first address in the order of the pool that is free, or in use by Services that share it on these terms. If there
-   * is none, the first with a hint, then the first that a speaker's report withholds, and only then a kept one
-   * (retained-addresses.ts): a forged hint or report must not cost a kept address.
+   * Returns the first address in pool order that is free or shareable with these sharing parameters. If there is none,
+   * falls back to the first address with an in-use hint, then to the first that a speaker's report withholds, and only
+   * then to a retained address (retained-addresses.ts), because a forged hint or report must not cause a retained
+   * address to be reassigned.
    */
   firstUsable(terms: Terms): Ip | null {
     const free = this.#free.firstFree()
@@ -83,15 +87,19 @@ export class Room {
     return position === undefined ? null : { family: this.family, bits: this.#free.addressAt(position) }
   }
 
-  /** The first address that no Service uses or has a claim to, even if a hint says that it is in use; null: there is none. */
+  /**
+   * Returns the first address that is neither allocated, reserved nor retained, falling back to addresses with an
+   * in-use hint. Returns null if there is none.
+   */
   findUnclaimed(): Ip | null {
     const position = this.#free.firstFree() ?? findFirstPosition(this.#hinted)
     return position === undefined ? null : { family: this.family, bits: this.#free.addressAt(position) }
   }
 
   /**
-   * Compares the harm of giving an address to a Service of this namespace: 0 if it is not retained, 1 if that namespace alone
-   * retains it, 2 if it does so with others, and otherwise above 2, the lower the more addresses its owner retains here.
+   * Returns the relative cost of giving an address to a Service of this namespace: 0 if the address is not retained, 1
+   * if only this namespace retains it, and 2 if it does so together with others. Otherwise the cost is above 2, and
+   * decreases with the number of addresses that the owner retains in this pool.
    */
   measureReassignment(bits: bigint, namespace: string): number {
     const mark = this.#taken.get(bits)
@@ -100,12 +108,15 @@ export class Room {
     return mark.namespace.split(',').includes(namespace) ? 2 : 2 + 1 / Math.max(1, this.#kept.count(mark.namespace))
   }
 
-  /** The free addresses, in the order in which they are given. */
+  /** Yields the free addresses in allocation order. */
   *free(): Generator<Ip> {
     for (const bits of this.#free.addresses()) yield { family: this.family, bits }
   }
 
-  /** Nothing unauthenticated separates Services that share, such as those of a name server for TCP and UDP. */
+  /**
+   * Returns whether another Service may join an address that is in use. Unauthenticated hints and reports never
+   * separate Services that share an address, such as the TCP and UDP Services of a name server.
+   */
   #isShareable(bits: bigint): boolean {
     const by = this.#taken.get(bits)?.by
     return !this.#reserved.has(bits) && (by === undefined || by === 'hint' || this.#isReported(bits))
@@ -116,7 +127,10 @@ export class Room {
     return mark !== undefined && 'isReported' in mark && mark.isReported
   }
 
-  /** Sets who else has the address; undefined: nobody. A Service that uses it keeps it. */
+  /**
+   * Marks an address as excluded, reserved or retained, or clears the mark if `state` is undefined. A Service that uses
+   * the address keeps it.
+   */
   mark(bits: bigint, taken: Mark | undefined): void {
     const isUnused = !this.#usages.has(bits) && !this.#reserved.has(bits)
     if (isUnused) this.#take(bits)
@@ -125,7 +139,10 @@ export class Room {
     if (isUnused) this.#giveBack(bits)
   }
 
-  /** The first address in use under the same sharing key, rather on equal terms; null: there is none. */
+  /**
+   * Returns the first address in use with the same sharing key, preferring one with the same backend key. Returns null
+   * if there is none.
+   */
   firstUnderKey(terms: Terms): Ip | null {
     const shared = this.#shared.get(terms.key) ?? this.#shared.get(anyTerms(terms))
     const position = shared?.firstWithout([]) ?? null
@@ -140,19 +157,19 @@ export class Room {
     return this.#usages.get(bits)?.keys() ?? []
   }
 
-  /** Keeps an address that is not reserved yet from being offered. */
+  /** Marks an address as unmanaged, so that it is not offered. The address must not be marked already. */
   reserve(bits: bigint): void {
     if (!this.#usages.has(bits)) this.#take(bits)
     this.#reserved.add(bits)
   }
 
-  /** Ends the reservation of the address. */
+  /** Clears the unmanaged mark of an address, which frees it unless it is allocated. */
   unreserve(bits: bigint): void {
     this.#reserved.delete(bits)
     if (!this.#usages.has(bits)) this.#giveBack(bits)
   }
 
-  /** Makes `service` a user of the address. It must not be one yet. */
+  /** Adds `service` as a user of the address. The Service must not already use it. */
   add(bits: bigint, service: string, terms: Terms): void {
     const position = this.#free.positionOf(bits)
     let usage = this.#usages.get(bits)
@@ -168,7 +185,7 @@ export class Room {
     this.#sharedBy(anyTerms(terms)).occupy(position, [])
   }
 
-  /** Ends the use of the address by `service`, which got it under `terms`. */
+  /** Removes `service` as a user of the address. `sharing` must be the parameters with which it was added. */
   remove(bits: bigint, service: string, terms: Terms): void {
     const usage = this.#usages.get(bits)
     assert(usage, 'the address is in use')
@@ -230,7 +247,7 @@ export class Room {
   }
 }
 
-/** The position of the first address in a tree that is keyed by rank. */
+/** Returns the position of the first address in a tree that is keyed by rank. */
 function findFirstPosition(ranked: Positions): bigint | undefined {
   return toPosition(first(ranked)?.key)
 }
@@ -239,7 +256,7 @@ function toPosition(rank: bigint | undefined): bigint | undefined {
   return rank === undefined ? undefined : BigInt.asUintN(Number(POSITION_BITS), rank)
 }
 
-/** Equal for all Services with the same sharing key; never the `key` of terms. */
+/** Returns an index key that is equal for all Services with the same sharing key, and never equals a combined `key`. */
 function anyTerms({ sharingKey }: Terms): string {
   return JSON.stringify([sharingKey])
 }
@@ -247,25 +264,25 @@ function anyTerms({ sharingKey }: Terms): string {
 type Positions = Tree<null>
 
 /**
- * The addresses of one room whose users have the same sharing key. It finds the first address where given ports are
- * free without checking each one.
+ * Indexes the addresses of one pool and IP family whose users have the same sharing key. Finds the first address on
+ * which given ports are free without scanning all addresses.
  */
 export class SharedAddresses {
   #all: Positions = null
-  /** For each port in use, its positions. Always a subset of #all. */
+  /** Positions at which each port is in use. Always a subset of `#all`. */
   readonly #byPort = new Map<string, Positions>()
 
   get isEmpty(): boolean {
     return this.#all === null
   }
 
-  /** Another user of `position` occupies `ports` there. */
+  /** Records that a Service uses `ports` on the address at `position`. */
   occupy(position: bigint, ports: readonly string[]): void {
     this.#all = insert(this.#all, position, null)
     for (const port of ports) this.#byPort.set(port, insert(this.#byPort.get(port) ?? null, position, null))
   }
 
-  /** A user has left; `isLast`: it was the only one. */
+  /** Frees `ports` on the address at `position`. `isLast` is true if the Service was the only user of the address. */
   vacate(position: bigint, ports: readonly string[], isLast: boolean): void {
     if (isLast) this.#all = remove(this.#all, position)
     for (const port of ports) {
@@ -276,8 +293,8 @@ export class SharedAddresses {
   }
 
   /**
-   * The first position where none of `ports` is in use. Each port moves the search on to the first position where it is
-   * free, until all ports agree. Each move costs O(log² n), and first-fit allocation needs few.
+   * Returns the first position at which none of `ports` is in use, or null. Each port advances the search to the next
+   * position where it is free, until all ports agree. Each advance costs O(log² n), and first-fit allocation needs few.
    */
   firstWithout(ports: readonly string[]): bigint | null {
     const taken = ports.map((port) => this.#byPort.get(port)).filter((positions) => positions !== undefined)
@@ -292,8 +309,8 @@ export class SharedAddresses {
 }
 
 /**
- * The first element of `all` from `from` on that is not in its subset `some`. Up to that element both have the same
- * elements, so a binary search by index finds it.
+ * Returns the first element of `all`, starting at `from`, that is not in `subset`. Both sets have the same elements up
+ * to that one, so a binary search by index finds it.
  */
 function firstOutside(all: Positions, some: Positions, from: bigint): bigint | null {
   const [offset, someOffset] = [rankOf(all, from), rankOf(some, from)]

@@ -4,20 +4,20 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { SharedAddresses } from './room.ts'
 
-test('without users there is nothing to share', () => {
+test('SharedAddressIndex finds no address when it is empty', () => {
   const shared = new SharedAddresses()
   assert.ok(shared.isEmpty)
   assert.equal(shared.firstWithout(['TCP/80']), null)
 })
 
-test('a Service without ports shares the first address', () => {
+test('SharedAddressIndex returns the first address for a Service without ports', () => {
   const shared = new SharedAddresses()
   shared.occupy(7n, ['TCP/80'])
   shared.occupy(3n, ['TCP/80'])
   assert.equal(shared.firstWithout([]), 3n)
 })
 
-test('each port skips where it is taken, until all agree', () => {
+test('SharedAddressIndex skips addresses on which any requested port is in use', () => {
   const shared = new SharedAddresses()
   shared.occupy(1n, ['TCP/80'])
   shared.occupy(2n, ['TCP/443'])
@@ -29,14 +29,14 @@ test('each port skips where it is taken, until all agree', () => {
   assert.equal(shared.firstWithout(['TCP/80', 'TCP/443', 'UDP/80']), null)
 })
 
-/** Positions → ports in use there, as a simple reference. */
+/** Reference model: maps each position to the ports of each of its users. */
 type Naive = Map<bigint, Set<string>[]>
 
 const PORTS = ['TCP/80', 'TCP/443', 'UDP/53', 'TCP/22']
 const somePorts = fc.subarray(PORTS)
 const aStep = fc.record({ position: fc.bigInt({ min: 0n, max: 9n }), ports: somePorts, leave: fc.boolean() })
 
-test('property: it finds what a scan over all addresses would find', () => {
+test('property: SharedAddressIndex finds the same address as a linear scan', () => {
   fc.assert(
     fc.property(fc.array(aStep, { maxLength: 80 }), somePorts, (steps, wanted) => {
       const shared = new SharedAddresses()
@@ -53,7 +53,7 @@ test('property: it finds what a scan over all addresses would find', () => {
   )
 })
 
-/** Removes a user, or adds one whose ports are free. */
+/** Applies one step to both implementations: removes a user, or adds a user whose ports are free. */
 function apply(
   shared: SharedAddresses,
   naive: Naive,

@@ -17,7 +17,7 @@ const ARRIVALS: readonly (readonly string[])[] = [
   ['c', 'a', 'e', 'd', 'b'],
 ]
 for (const arrivals of ARRIVALS) {
-  test(`a refusal names the same users whether they came as ${arrivals.join(', ')} or otherwise`, () => {
+  test(`AddressUsers names conflicting users in key order when they were added as ${arrivals.join(', ')}`, () => {
     const usage = new Usage()
     for (const [index, user] of arrivals.entries()) usage.add(user, terms('k', index))
     const conflict = usage.conflict('b', terms('', 80))

@@ -1,30 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Services may share an address if their sharing keys (annotation allow-shared-ip) are equal and not empty, they send
- * traffic to the same backends or spread it over the whole cluster, and no port is used twice.
+ * Implements MetalLB's IP address sharing. Services may share an address if their sharing keys (annotation
+ * allow-shared-ip) are equal and not empty, they either select the same backends or both use externalTrafficPolicy
+ * Cluster, and no port is used twice.
  */
 
 import { findTruncated, type LimitedField } from '../lib/object-limits.ts'
 import { annotation, hasAnnotation } from '../model/annotations.ts'
 import type { Service } from '../model/service.ts'
 
+/** Properties of a Service that decide whether it may share an address with another Service. */
 export type Terms = Readonly<{
-  /** Plays no part in sharing. It decides which retained address the Service gets from a full pool. */
+  /**
+   * Namespace of the Service. It does not affect sharing, but decides which retained address an exhausted pool
+   * reassigns to the Service.
+   */
   namespace: string
-  /** '': the Service shares with no other. */
+  /** Value of the allow-shared-ip annotation, or '' if the Service does not share its address. */
   sharingKey: string
   /**
-   * The canonical selector for externalTrafficPolicy Local: a node passes traffic only to its own Pods, so all sharers
-   * must select the same ones. '' for Cluster, where any node can serve.
+   * Canonical Pod selector for externalTrafficPolicy Local, where a node forwards only to local Pods and all sharers
+   * must therefore select the same Pods. It is '' for Cluster, where any node can serve the traffic.
    */
   backendKey: string
-  /** Both of the above in one string; '': the Service shares with no other. */
+  /** `sharingKey` and `backendKey` combined into one string, or '' if the Service does not share its address. */
   key: string
-  /** As in `TCP/80`, without duplicates. */
+  /** Ports of the Service in the form `TCP/80`, without duplicates. */
   ports: readonly string[]
 }>
 
-/** The terms on which a Service shares its addresses. If they are not known in full, it shares with nobody. */
+/**
+ * Returns the sharing parameters of a Service. If a relevant field is truncated, the Service shares with no other
+ * Service.
+ */
 export function termsOf(service: Service): Terms {
   if (findUnknownSharingField(service))
     return { namespace: service.namespace, sharingKey: '', backendKey: '', key: '', ports: [] }
@@ -46,14 +54,17 @@ function canonical(selector: Readonly<Record<string, string>>): string {
     .join(',')
 }
 
-/** How many users of an address a refusal names. */
+/** Maximum number of users of an address that an allocation error names. */
 const NAMED = 3
 
+/**
+ * Reason why a Service cannot share an address: its key differs from that of the current users, or a port is in use.
+ */
 export type SharingConflict =
-  | Readonly<{ type: 'key'; users: readonly string[]; theirs: Terms }> // users: the first NAMED of them by key
+  | Readonly<{ type: 'key'; users: readonly string[]; theirs: Terms }> // `users` lists the first `NAMED` users by key.
   | Readonly<{ type: 'port'; port: string; user: string }>
 
-/** The users of one address. All of them have the same key, and no two use the same port. */
+/** Tracks the Services that use one address. All of them have the same combined key, and no two use the same port. */
 export class Usage {
   readonly #users = new Map<string, Terms>()
   readonly #portOwners = new Map<string, string>()
@@ -62,14 +73,14 @@ export class Usage {
     return this.#users.size
   }
 
-  /** The keys of the users. */
+  /** Returns the keys of the Services that use the address. */
   keys(): Iterable<string> {
     return this.#users.keys()
   }
 
   /**
-   * Why `service` may not use this address together with the others; null: it may. It never conflicts with itself, or with
-   * the Service `leaving`.
+   * Returns why `service` may not share this address with its current users, or null if it may. A Service never
+   * conflicts with itself or with the Service `leaving`.
    */
   conflict(service: string, terms: Terms, leaving = ''): SharingConflict | null {
     const ignored = [service, leaving]
@@ -83,7 +94,10 @@ export class Usage {
     return null
   }
 
-  /** Sorted by key: in the order of arrival, the same refusal would have another message after a restart. */
+  /**
+   * Returns the first few other users, sorted by key. In arrival order, the same error would have a different message
+   * after a restart.
+   */
   #others(ignored: readonly string[]): string[] {
     const others: string[] = []
     for (const user of this.#users.keys()) {
@@ -95,7 +109,7 @@ export class Usage {
     return others
   }
 
-  /** The terms of any other user. */
+  /** Returns the sharing parameters of any user that is not in `ignored`. */
   #termsOfOthers(ignored: readonly string[]): Terms | undefined {
     for (const [user, terms] of this.#users) if (!ignored.includes(user)) return terms
     return undefined

@@ -6,7 +6,7 @@ import { atOrBefore, entryAt, first, insert, rankOf, remove, sizeOf, type Tree }
 
 const aStep = fc.tuple(fc.constantFrom('insert', 'remove'), fc.bigInt({ min: 0n, max: 40n }), fc.nat())
 
-test('property: after any inserts and removes it answers as a sorted array would', () => {
+test('property: SortedMap behaves like a sorted array after any insertions and removals', () => {
   fc.assert(
     fc.property(fc.array(aStep, { maxLength: 200 }), fc.bigInt({ min: -1n, max: 41n }), (steps, probe) => {
       let tree: Tree<number> = null
@@ -38,21 +38,21 @@ test('property: after any inserts and removes it answers as a sorted array would
   )
 })
 
-test('a hundred thousand ascending keys make a tree of at most 42 levels', () => {
+test('SortedMap has at most 42 levels after 100,000 ascending insertions', () => {
   let tree: Tree<null> = null
   for (let key = 0n; key < 100_000n; key++) tree = insert(tree, key, null)
   const height = heightOf(tree)
-  assert.ok(height <= 42, `${height} levels`) // log(100000) / log(4/3), the worst case for these weights
+  assert.ok(height <= 42, `${height} levels`) // log(100000) / log(4/3) is the worst case for these weights.
 })
 
-test('older versions of a tree stay as they were', () => {
+test('SortedMap updates leave earlier versions unchanged', () => {
   const before = insert(insert(null, 1n, 'a'), 2n, 'b')
   insert(before, 2n, 'c')
   remove(before, 1n)
   assert.deepEqual([entryAt(before, 0)?.value, entryAt(before, 1)?.value], ['a', 'b'])
 })
 
-test('removing what is not there gives the very same tree', () => {
+test('removeEntry returns the identical map for a missing key', () => {
   const tree = insert(insert(null, 1n, null), 3n, null)
   assert.equal(remove(tree, 2n), tree)
 })
@@ -61,7 +61,7 @@ function assertBalanced(tree: Tree<unknown>): void {
   if (tree === null) return
   const [l, r] = [sizeOf(tree.left), sizeOf(tree.right)]
   assert.equal(tree.size, l + r + 1)
-  assert.ok(l + r < 2 || (l <= 3 * r && r <= 3 * l), `${l} beside ${r}`)
+  assert.ok(l + r < 2 || (l <= 3 * r && r <= 3 * l), `unbalanced subtrees of sizes ${l} and ${r}`)
   assertBalanced(tree.left)
   assertBalanced(tree.right)
 }

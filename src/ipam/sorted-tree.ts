@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A sorted map from bigint to V as an immutable weight-balanced tree (Adams 1993, with the parameters 3 and 2 that
- * Hirai and Yamamoto proved sound). Every operation is O(log n). This includes the n-th key and the rank of a key,
- * which is why it is not a heap or a skip list.
+ * Implements a sorted map with bigint keys as an immutable weight-balanced tree (Adams 1993, with the parameters 3 and
+ * 2 that Hirai and Yamamoto proved sound). Every operation is O(log n), including finding the n-th key and the rank of
+ * a key, which is why this is not a heap or a skip list.
  */
 export type Tree<V> = Node<V> | null
 type Node<V> = Readonly<{ key: bigint; value: V; size: number; left: Tree<V>; right: Tree<V> }>
@@ -11,12 +11,12 @@ export type Entry<V> = Readonly<{ key: bigint; value: V }>
 const DELTA = 3
 const RATIO = 2
 
-/** The number of keys. */
+/** Returns the number of entries in a sorted map. */
 export function sizeOf<V>(tree: Tree<V>): number {
   return tree === null ? 0 : tree.size
 }
 
-/** The tree with `key` set to `value`, whether or not the key existed. */
+/** Returns a new sorted map in which `key` is set to `value`, whether or not the key existed. */
 export function insert<V>(tree: Tree<V>, key: bigint, value: V): Node<V> {
   if (tree === null) return node({ key, value }, null, null)
   if (key === tree.key) return node({ key, value }, tree.left, tree.right)
@@ -25,7 +25,7 @@ export function insert<V>(tree: Tree<V>, key: bigint, value: V): Node<V> {
     : balance(tree, tree.left, insert(tree.right, key, value))
 }
 
-/** The tree without `key`; the same tree if the key did not exist. */
+/** Returns a sorted map without `key`. Returns the identical map if the key did not exist. */
 export function remove<V>(tree: Tree<V>, key: bigint): Tree<V> {
   if (tree === null) return null
   if (key === tree.key) return join(tree.left, tree.right)
@@ -37,14 +37,14 @@ export function remove<V>(tree: Tree<V>, key: bigint): Tree<V> {
   return right === tree.right ? tree : balance(tree, tree.left, right)
 }
 
-/** The entry with the smallest key. */
+/** Returns the entry with the smallest key, or null if the map is empty. */
 export function first<V>(tree: Tree<V>): Entry<V> | null {
   let at = tree
   while (at !== null && at.left !== null) at = at.left
   return at
 }
 
-/** The entry with the greatest key up to `key`. */
+/** Returns the entry with the greatest key that is less than or equal to `key`, or null if there is none. */
 export function atOrBefore<V>(tree: Tree<V>, key: bigint): Entry<V> | null {
   let found: Entry<V> | null = null
   for (let at = tree; at !== null; ) {
@@ -56,7 +56,7 @@ export function atOrBefore<V>(tree: Tree<V>, key: bigint): Entry<V> | null {
   return found
 }
 
-/** The entry with `index` smaller keys. */
+/** Returns the entry at the zero-based `index` in key order, or null if the index is out of range. */
 export function entryAt<V>(tree: Tree<V>, index: number): Entry<V> | null {
   let skip = index
   for (let at = tree; at !== null; ) {
@@ -71,7 +71,7 @@ export function entryAt<V>(tree: Tree<V>, index: number): Entry<V> | null {
   return null
 }
 
-/** The number of keys below `key`. */
+/** Returns the number of keys in the map that are less than `key`. */
 export function rankOf<V>(tree: Tree<V>, key: bigint): number {
   let rank = 0
   for (let at = tree; at !== null; ) {
@@ -83,7 +83,10 @@ export function rankOf<V>(tree: Tree<V>, key: bigint): number {
   return rank
 }
 
-/** The first of `count` indexes for which `isPast` is true, as for all after it; `count`: there is none. */
+/**
+ * Returns the first index in [0, count) for which `isPast` is true, or `count` if there is none, using binary search.
+ * `isPast` must also be true for all later indexes.
+ */
 export function firstIndex(count: number, isPast: (index: number) => boolean): number {
   let [low, high] = [0, count]
   while (low < high) {
@@ -98,7 +101,7 @@ function node<V>({ key, value }: Entry<V>, left: Tree<V>, right: Tree<V>): Node<
   return { key, value, size: sizeOf(left) + sizeOf(right) + 1, left, right }
 }
 
-/** A balanced node, after one insertion or removal on one of its sides. */
+/** Returns a balanced node after one insertion into or removal from one of its subtrees. */
 function balance<V>(entry: Entry<V>, left: Tree<V>, right: Tree<V>): Node<V> {
   const [l, r] = [sizeOf(left), sizeOf(right)]
   if (l + r >= 2) {
@@ -122,7 +125,7 @@ function rotateRight<V>(entry: Entry<V>, left: Node<V>, right: Tree<V>): Node<V>
   return node(inner, node(left, left.left, inner.left), node(entry, inner.right, right))
 }
 
-/** Joins the two sides of a removed node. Its successor takes its place. */
+/** Joins the two subtrees of a removed node, replacing the node with its in-order successor. */
 function join<V>(left: Tree<V>, right: Tree<V>): Tree<V> {
   if (left === null) return right
   const successor = first(right)

@@ -41,7 +41,7 @@ function rig(pools: readonly Pool[], services: readonly Service[]) {
 
 const CASES: readonly (readonly [string, readonly Pool[], readonly Service[], readonly string[]])[] = [
   [
-    'the whole network: free addresses, then that of the stranger, then none',
+    "Allocator assigns free addresses of the node subnet, then an external host's address, and then none",
     [WHOLE],
     some(4),
     [
@@ -51,33 +51,38 @@ const CASES: readonly (readonly [string, readonly Pool[], readonly Service[], re
       'no available IPs: pool a is full: 3 of 8 in use, and 5 taken, which a Service only gets if it asks (192.0.2.0 is the first address of the network 192.0.2.0/29); add addresses to the pool, or remove the taken addresses from it so that another pool can be used',
     ],
   ],
-  ['outside the networks of the nodes, .0 is the first', [pool('a', '198.51.100.0/24')], some(1), ['198.51.100.0']],
-  ['a /31 has no first and last address', [pool('a', '192.0.2.8/31')], some(2), ['192.0.2.8', '192.0.2.9']],
   [
-    'an answer to a probe does not move a Service to another pool',
+    'Allocator starts at .0 in a pool outside the node networks',
+    [pool('a', '198.51.100.0/24')],
+    some(1),
+    ['198.51.100.0'],
+  ],
+  ['Allocator assigns both addresses of a /31', [pool('a', '192.0.2.8/31')], some(2), ['192.0.2.8', '192.0.2.9']],
+  [
+    'Allocator does not move a Service to another pool because of a probe reply',
     [pool('a', '192.0.2.4/32'), pool('b', '198.51.100.7/32')],
     some(2),
     ['192.0.2.4 with a warning', '198.51.100.7'],
   ],
   [
-    'who asks for the gateway gets it',
+    "Allocator assigns the gateway's address on request, with a warning",
     [WHOLE],
     [service('s', asks({ loadBalancerIPs: '192.0.2.1' }))],
     ['192.0.2.1 with a warning'],
   ],
   [
-    'the name server asks for its address',
+    "Allocator assigns the name server's address to a DNS Service without a warning",
     [WHOLE],
     [dns(service('s', asks({ loadBalancerIPs: '192.0.2.2' })))],
     ['192.0.2.2'],
   ],
-  ['who has the gateway keeps it', [WHOLE], [service('s', holds('192.0.2.1'))], ['192.0.2.1']],
+  ["Allocator lets a Service keep the gateway's address", [WHOLE], [service('s', holds('192.0.2.1'))], ['192.0.2.1']],
 ]
 for (const [name, pools, services, expected] of CASES) {
   test(name, () => assert.deepEqual(rig(pools, services).decide(), expected))
 }
 
-test('a taken address is not free when its Service goes, and who waits gets it when nothing has it any more', () => {
+test('Allocator withholds an excluded address after its Service is deleted, until the exclusion ends', () => {
   const { allocator, decide } = rig([pool('a', '192.0.2.1/32')], [service('old', holds('192.0.2.1')), service('new')])
   decide()
   allocator.gone('default/old')
@@ -87,12 +92,12 @@ test('a taken address is not free when its Service goes, and who waits gets it w
   assert.deepEqual(decide(), ['192.0.2.1'])
 })
 
-test('IPv6 begins behind the address of the network and the gateway', () => {
+test('Allocator skips the IPv6 network address and the gateway', () => {
   const { allocator } = rig([pool('a', '2001:db8::/64')], [])
   assert.deepEqual(allocator.ledger.freeIn('a', 'ipv6').next().value, parseIp('2001:db8::2'))
 })
 
-test("a gateway's address is an error; a stranger's is none, nor that of the name server for the name server", () => {
+test("findMisassignedAddress reports gateway and name server addresses, but not hints or a DNS Service on the name server's address", () => {
   const services = [having('192.0.2.1'), having('192.0.2.2'), dns(having('192.0.2.2')), having('192.0.2.4')]
   assert.deepEqual(
     services.map((one) => wronglyHeld(one, TAKEN)?.by),

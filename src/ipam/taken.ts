@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Addresses that belong to something else than a Service, although a pool may contain them.
+ * Collects the addresses that belong to hosts other than Services, although a pool may contain them.
  *
- *  the address is                                 a Service gets it                 a Service that has it
- *  of a Node, or a gateway of the nodes           only if it asks for it            keeps it, with an error
- *  the first or last of a network of the nodes    only if it asks for it            keeps it, with an error
- *  of a name server of the nodes                  only if it asks for it            the same, unless it has port 53
- *  of a BGPPeer                                   only if it asks for it            the same, unless it has the peer's port
- *  on an interface of a node, or answers a probe  last of the free ones of its pool keeps it
+ *   the address is                                a Service gets it                    a Service that has it
+ *   that of a Node or of the nodes' gateway       only on request                      keeps it, with an error
+ *   the first or last of a node network           only on request                      keeps it, with an error
+ *   that of the nodes' name server                only on request                      likewise, unless it has port 53
+ *   that of a BGPPeer                             only on request                      likewise, unless it has the peer's port
+ *   on a node interface, or replied to a probe    after all free addresses of the pool keeps it
  *
- * Only Nodes and BGPPeers are authenticated. All else comes from one speaker, and any host on the link can forge an answer to
- * a probe. So it never decides which pool a Service gets, and never costs a retained address (`isUnauthenticated`). A Service
- * whose pool has only reported gateways and the like left waits: to allocate one could take the whole network down.
+ * Only Nodes and BGPPeers are authenticated. Everything else comes from a single speaker, and any host on the link can
+ * forge a probe reply. Such data therefore never decides which pool a Service gets, and never causes a retained address
+ * to be reassigned (`isUnauthenticated`). A Service whose pool has only reported infrastructure addresses left stays
+ * pending, because allocating a gateway's address could take down the whole network.
  */
 import { formatIp, type Ip, parseIp, WIDTH } from '../lib/ip.ts'
 import { parseCidr, rangeOf } from '../lib/prefix.ts'
@@ -21,45 +22,62 @@ import type { Peer } from '../model/peer.ts'
 import type { Service } from '../model/service.ts'
 import { addressesOf } from './address-lists.ts'
 
-/** `what` continues a sentence: "192.0.2.1 is". */
+/** An address that a node, gateway or other host uses. `description` completes the phrase "192.0.2.1 is". */
 export type Taken = Readonly<{
   ip: Ip
   by: 'node' | 'gateway' | 'nameServer' | 'bgpPeer' | 'network' | 'hint'
   what: string
-  /** A Service with this port may itself be the name server or the BGP peer, and then has the address rightly. */
+  /**
+   * Port of the name server or BGP peer. A Service with this port may itself be that server, and then uses the address
+   * legitimately.
+   */
   port?: number
-  /** The hint comes from a host that answers for many addresses, as a router with proxy ARP does for unused ones. */
+  /**
+   * True if the hint comes from a host that replies for many addresses, as a router with proxy ARP does for unused
+   * addresses.
+   */
   isWeak?: boolean
-  /** It comes from `status.networks` of a speaker. */
+  /** True if the address comes from `status.networks` of a speaker's ConfigurationState. */
   isReported?: boolean
 }>
 
-/** The parts of a `Model` that name addresses of other machines. */
+/** The parts of a `Model` that contain addresses of other hosts: Nodes and BGPPeers. */
 export type ConfiguredHosts = Readonly<{
   nodes: ReadonlyMap<string, Pick<Node, 'name' | 'addresses'>>
   peers: readonly Pick<Peer, 'name' | 'address' | 'port'>[]
 }>
 
-/** What speakers have observed: answers to their probes, and the addresses on the interfaces of each node, by its name. */
+/**
+ * Unauthenticated observations of speakers: replies to their ARP/NDP probes, and the interface addresses of each node
+ * by node name.
+ */
 export type InUseHints = Readonly<{
   answers?: readonly Stranger[]
   interfaces?: Iterable<readonly [node: string, addresses: readonly InterfaceAddress[]]>
 }>
 
-/** A network of the nodes. `isSubnet`: it is known to be a whole subnet, although none of its hosts is listed. */
+/**
+ * A network to which nodes are attached. `isSubnet` is true if it is known to be a whole subnet although none of its
+ * hosts is listed.
+ */
 export type NodeNetwork = KnownNetwork & Readonly<{ isSubnet?: boolean }>
 
-/** By the canonical text of the address. */
+/** Addresses that hosts other than Services use, keyed by the canonical form of the address. */
 export type TakenAddresses = ReadonlyMap<string, Taken>
 
-/** Code of the error of a Service with such an address. */
+/** Problem code for a Service whose address belongs to a node, gateway or other infrastructure host. */
 export const ADDRESS_TAKEN = 'addressTaken'
 
 const DNS_PORT = 53
-/** A MAC address that answers for this many free addresses may be a router with proxy ARP. */
+/**
+ * Minimum number of free addresses for which one MAC address must reply to be treated as a possible proxy ARP router.
+ */
 const MIN_PROXY_ANSWERS = 4
 
-/** If several have one address, a Node or a BGPPeer counts, and then the row that is first in the table. */
+/**
+ * Collects the addresses of Nodes, BGPPeers, node networks and in-use hints. If several sources have the same address,
+ * a Node or BGPPeer takes precedence, and then the earlier row of the table in the file header.
+ */
 export function takenAddresses(
   configured: ConfiguredHosts | null,
   networks: readonly NodeNetwork[] = [],
@@ -100,12 +118,15 @@ export function takenAddresses(
   return taken
 }
 
-/** Whether only a speaker, or a host that answered its probe, says that the address is taken. */
+/** Returns whether the only evidence that the address is in use is a speaker's report or a probe reply. */
 export function isUnauthenticated({ by, isReported = false }: Taken): boolean {
   return by === 'hint' || isReported
 }
 
-/** A link between two machines uses both of its addresses (RFC 3021, RFC 6164). */
+/**
+ * Returns the first and last address of a prefix. Returns nothing for a point-to-point link, which uses both of its
+ * addresses (RFC 3021, RFC 6164).
+ */
 function endsOf(prefix: string): readonly Ip[] {
   const network = parseCidr(prefix)
   if (!network || WIDTH[network.family] - network.prefixBits < 2) return []
@@ -113,19 +134,27 @@ function endsOf(prefix: string): readonly Ip[] {
   return [first, last].map((bits) => ({ family, bits }))
 }
 
-/** Whether the Service is itself the name server of the nodes, as a Pi-hole often is, or the BGP peer. */
+/**
+ * Returns whether the Service is itself the BGP peer or the nodes' name server at this address, as a Pi-hole often is.
+ */
 export function isServedBy(taken: Taken, { ports }: Pick<Service, 'ports'>): boolean {
   return ports.some(({ port }) => port === taken.port)
 }
 
-/** The first address that the Service has and should give up. A hint is no proof of that. */
+/**
+ * Returns the first address of the Service that belongs to an infrastructure host and should be given up. In-use hints
+ * are ignored, because they are not proof.
+ */
 export function wronglyHeld(service: Service, taken: TakenAddresses): Taken | undefined {
   return addressesOf(service)
     .map((address) => taken.get(address))
     .find((one) => one && one.by !== 'hint' && !isServedBy(one, service))
 }
 
-/** The addresses that no pool should contain: not those with only a hint, and not those that a Service has rightly. */
+/**
+ * Returns the excluded addresses that no pool should contain. Omits addresses with only an in-use hint, and addresses
+ * that a Service uses legitimately.
+ */
 export function unfitForPools(taken: TakenAddresses, services: Iterable<Service>): readonly Taken[] {
   const served = new Set<Taken>()
   for (const service of services) {
@@ -135,7 +164,7 @@ export function unfitForPools(taken: TakenAddresses, services: Iterable<Service>
   return [...taken.values()].filter((one) => one.by !== 'hint' && !served.has(one))
 }
 
-/** `192.0.2.1 is a gateway of the nodes`. */
+/** Describes who uses an excluded address, for example `192.0.2.1 is a gateway of the nodes`. */
 export function sentenceAbout({ ip, what }: Pick<Taken, 'ip' | 'what'>): string {
   return `${formatIp(ip)} is ${what}`
 }

@@ -1,15 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-/** LoadBalancers of a class that is not ours, which seem to count on us. */
+/** Diagnoses LoadBalancer Services of a foreign loadBalancerClass that appear to rely on this load balancer. */
 import { parseIp } from '../lib/ip.ts'
 import { nameIn, WRITTEN } from '../model/annotations.ts'
 import type { Model } from '../model/model.ts'
 import { classOf, listedPart, NO_CLASS, type Service } from '../model/service.ts'
 import { quote } from '../model/wording.ts'
 
-/** `annotation` is the key of ours that has no effect; null: the reason is an address in the status. */
+/**
+ * Problem of a foreign-class Service. `annotation` is the MetalLB annotation that has no effect, or null if the problem
+ * is an address in the status.
+ */
 export type Unserved = Readonly<{ annotation: string | null; message: string }>
 
-/** Why nobody may serve such a Service, and what helps. Null if nothing says that we should, or if a pool lists it. */
+/**
+ * Returns why a foreign-class Service may not be served by any load balancer, and how to fix that. Returns null if
+ * nothing suggests that it relies on this one, or if a pool lists its class in announceClasses.
+ */
 export function whyUnserved(service: Service, { pools, poolIndex }: Model): Unserved | null {
   const listed = listedPart(service, poolIndex, () => false)?.ingress ?? []
   const name = service.loadBalancerClass ?? NO_CLASS
@@ -30,13 +36,13 @@ export function whyUnserved(service: Service, { pools, poolIndex }: Model): Unse
   return { annotation, message: `${foreign}, so annotation ${quote(annotation)} has no effect; ${cure}` }
 }
 
-/** Whether a Service of another class has no address, and the name of the class says that its author meant us. */
+/** Returns whether a foreign-class Service has no address and its class name suggests that the author meant MetalLB. */
 export function isClassMistaken({ ingress, loadBalancerClass: name }: Service, { pools }: Model): boolean {
   if (ingress.length > 0 || name === null) return false
   return /metal+-?lb/i.test(name) && !pools.some(({ announceClasses }) => announceClasses.includes(name))
 }
 
-/** Why a Service of another class has no address, and what helps. */
+/** Returns a message that explains why a foreign-class Service has no address, and how to fix that. */
 export function whyWaiting(service: Service): string {
   const cure =
     service.loadBalancerClass === null

@@ -18,7 +18,7 @@ function wokenBy(waiting: Waiting, ...pools: string[]): string[] {
   return waiting.wake().toSorted()
 }
 
-test('freed room wakes those that wait for it, once each, and nobody else', () => {
+test('PendingServiceQueue wakes each Service that waits for a freed pool once, and no other Service', () => {
   const waiting = new Waiting()
   waiting.set(service('a'), ['blue'])
   waiting.set(service('b'), ['blue', 'green'])
@@ -28,7 +28,7 @@ test('freed room wakes those that wait for it, once each, and nobody else', () =
   assert.deepEqual(waiting.wake(), [])
 })
 
-test('a new list replaces the old one; an empty one ends the waiting', () => {
+test('PendingServiceQueue.set replaces the awaited pools, and an empty list dequeues the Service', () => {
   const waiting = new Waiting()
   waiting.set(service('a'), ['blue'])
   waiting.set(service('a'), ['green'])
@@ -37,7 +37,7 @@ test('a new list replaces the old one; an empty one ends the waiting', () => {
   assert.deepEqual(wokenBy(waiting, 'green'), [])
 })
 
-test('of many that ask for the same, only as many as one piece of room can serve are woken: the oldest', () => {
+test('PendingServiceQueue wakes only the two oldest Services with identical requests per release', () => {
   const waiting = new Waiting()
   for (const day of [5, 3, 1, 4, 2]) waiting.set(service(`s${day}`, { day }), ['blue'])
   assert.deepEqual(wokenBy(waiting, 'blue'), ['default/s1', 'default/s2'])
@@ -46,7 +46,7 @@ test('of many that ask for the same, only as many as one piece of room can serve
   assert.deepEqual(wokenBy(waiting, 'blue'), ['default/s2', 'default/s3', 'default/s4', 'default/s5'])
 })
 
-test('those that ask for something else stand in a queue of their own', () => {
+test('PendingServiceQueue keeps Services with different requests in separate queues', () => {
   const waiting = new Waiting()
   for (const day of [1, 2, 3]) waiting.set(service(`plain${day}`, { day }), ['blue'])
   waiting.set(service('exact', { day: 9, annotations: { 'metallb.io/loadBalancerIPs': '192.0.2.1' } }), ['blue'])
@@ -61,7 +61,7 @@ test('those that ask for something else stand in a queue of their own', () => {
   ])
 })
 
-test('room in several pools at once serves as many of those that would take any of them', () => {
+test('PendingServiceQueue adds up releases in several pools for Services that accept any of them', () => {
   const waiting = new Waiting()
   for (const day of [1, 2, 3, 4, 5, 6, 7]) waiting.set(service(`s${day}`, { day }), ['blue', 'green', 'red'])
   waiting.set(service('other', { day: 8 }), ['green'])

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Records which refused Services wait for room in which pools, so that freed room wakes only those that it can serve.
+ * Tracks which pending Services wait for capacity in which pools, so that freed capacity wakes only the Services that
+ * can use it.
  *
- * Services that ask for the same thing on the same terms form one queue, in the order in which all Services are
- * converged. One piece of freed room serves at most two of a queue (an address of each family), so only that many are
- * woken: if the first in a queue cannot have the room, the others cannot either.
+ * Services with identical requests and sharing parameters form one queue, in the order in which all Services are
+ * converged. One release serves at most two Services of a queue (one address of each family), so only that many are
+ * woken: if the first Service in a queue cannot use the capacity, the others cannot either.
  */
 import { formatIp } from '../lib/ip.ts'
 import { compareTexts } from '../lib/order.ts'
@@ -13,22 +14,23 @@ import type { Ledger } from './ledger.ts'
 import { isOpen, requestOf } from './request.ts'
 import { firstIndex } from './sorted-tree.ts'
 
-/** How many Services of a queue one piece of freed room can serve. */
+/** Maximum number of Services in a queue that one release of capacity can serve. */
 const SERVED = 2
 
 type Waiter = Readonly<{ key: string; createdMs: number }>
 type Place = Readonly<{ waiter: Waiter; queue: string; pools: readonly string[] }>
 
+/** Queues Services whose allocation failed by the pools that they wait for, and wakes them when capacity is freed. */
 export class Waiting {
   readonly #places = new Map<string, Place>()
-  /** Pool → what is asked for → the waiting Services, in order. */
+  /** Pending Services in order, by pool and then by queue key. */
   readonly #queues = new Map<string, Map<string, Waiter[]>>()
-  /** Pool → how often room was freed in it since the last `wake`. */
+  /** Number of times that capacity was freed in each pool since the last `wake`. */
   readonly #freed = new Map<string, number>()
 
   /**
-   * Replaces the pools that this Service waits for. With an empty list it no longer waits. `isSpecial`: it has a
-   * reservation or a shared last address, and so a queue of its own.
+   * Replaces the pools that a Service waits for; an empty list dequeues it. Set `needsDedicatedQueue` if the Service
+   * has a reservation or a shared previous address.
    */
   set(service: Service, pools: readonly string[], isSpecial = false): void {
     this.remove(service.key)
@@ -45,7 +47,7 @@ export class Waiting {
     }
   }
 
-  /** The Service is gone, or no longer waits. */
+  /** Removes a Service that was deleted or is no longer pending from its queues. */
   remove(key: string): void {
     const place = this.#places.get(key)
     if (!place) return
@@ -57,14 +59,14 @@ export class Waiting {
     }
   }
 
-  /** Room was freed once in each of these pools, as reported by `Ledger`. */
+  /** Records one release of capacity in each of these pools, as reported by `Ledger`. */
   free(pools: ReturnType<Ledger['release']>): void {
     for (const pool of pools) this.#freed.set(pool, (this.#freed.get(pool) ?? 0) + 1)
   }
 
-  /** The Services that may use the room freed since the last call. */
+  /** Returns the keys of the Services that may be able to use the capacity freed since the last call. */
   wake(): readonly string[] {
-    // A queue that waits for several pools is listed at each of them, and can use room in any of them.
+    // A queue that waits for several pools is listed under each of them, and can use capacity in any of them.
     const freed = new Map<string, { times: number; waiters: readonly Waiter[] }>()
     for (const [pool, times] of this.#freed) {
       for (const [queue, waiters] of this.#queues.get(pool) ?? []) {
@@ -76,7 +78,10 @@ export class Waiting {
   }
 }
 
-/** Services with equal results get or miss the same addresses in any ledger. */
+/**
+ * Returns the queue key of a Service. Services with equal keys succeed or fail on the same addresses in any allocation
+ * table.
+ */
 function queueOf(service: Service, pools: readonly string[]): string {
   const { wanted, stack, pool, terms } = requestOf(service)
   return JSON.stringify([
@@ -94,7 +99,7 @@ function queueOf(service: Service, pools: readonly string[]): string {
   ])
 }
 
-/** The position of the waiter: older Services come first, then by key. */
+/** Returns the index of a waiter in a queue that is sorted by age, oldest first, and then by key. */
 function rankIn(waiters: readonly Waiter[], { key, createdMs }: Waiter): number {
   return firstIndex(waiters.length, (index) => {
     const other = waiters[index]

@@ -9,83 +9,88 @@ const admission = (request: unknown, envelope: object = {}) =>
 const conversion = (request: unknown, envelope: object = {}) =>
   JSON.stringify({ apiVersion: 'apiextensions.k8s.io/v1', kind: 'ConversionReview', request, ...envelope })
 
-/** [name, body of an admission review, why it is invalid] */
+/** Each case is [name, AdmissionReview body, expected error message]. */
 const REFUSED: readonly (readonly [string, string, string])[] = [
   ['nothing', '', 'the body is not JSON'],
   ['cut', admission({ uid: 'u', operation: 'CREATE' }).slice(0, -1), 'the body is not JSON'],
   ['null', 'null', 'this is no AdmissionReview of admission.k8s.io/v1'],
-  ['a list', '[]', 'this is no AdmissionReview of admission.k8s.io/v1'],
-  ['the other review', conversion({}), 'this is no AdmissionReview of admission.k8s.io/v1'],
+  ['a JSON array', '[]', 'this is no AdmissionReview of admission.k8s.io/v1'],
+  ['a ConversionReview', conversion({}), 'this is no AdmissionReview of admission.k8s.io/v1'],
   [
     'v1beta1',
     admission({}, { apiVersion: 'admission.k8s.io/v1beta1' }),
     'this is no AdmissionReview of admission.k8s.io/v1',
   ],
-  ['no request', admission(undefined), 'the review has no request'],
-  ['request is a list', admission([]), 'the review has no request'],
-  ['no uid', admission({ operation: 'CREATE' }), 'request.uid is not text'],
+  ['a missing request', admission(undefined), 'the review has no request'],
+  ['a request that is an array', admission([]), 'the review has no request'],
+  ['a missing uid', admission({ operation: 'CREATE' }), 'request.uid is not text'],
   [
-    'unknown operation',
+    'an unknown operation',
     admission({ uid: 'u', operation: 'create' }),
     'request.operation is none of CREATE, UPDATE, DELETE and CONNECT',
   ],
-  ['CREATE of nothing', admission({ uid: 'u', operation: 'CREATE', object: null }), 'request.object is missing'],
   [
-    'object is text',
+    'a CREATE without an object',
+    admission({ uid: 'u', operation: 'CREATE', object: null }),
+    'request.object is missing',
+  ],
+  [
+    'an object that is a string',
     admission({ uid: 'u', operation: 'CREATE', object: 'x' }),
     'request.object is not a Kubernetes object',
   ],
   [
-    'object without metadata',
+    'an object without metadata',
     admission({ uid: 'u', operation: 'CREATE', object: { ...OBJECT, metadata: null } }),
     'request.object is not a Kubernetes object',
   ],
   [
-    'object without kind',
+    'an object whose kind is not a string',
     admission({ uid: 'u', operation: 'CREATE', object: { ...OBJECT, kind: 1 } }),
     'request.object is not a Kubernetes object',
   ],
   [
-    'annotation of a number',
+    'an annotation with a numeric value',
     admission({ uid: 'u', operation: 'CREATE', object: { ...OBJECT, metadata: { annotations: { a: 1 } } } }),
     'request.object is not a Kubernetes object',
   ],
   [
-    'oldObject is a list',
+    'an oldObject that is an array',
     admission({ uid: 'u', operation: 'DELETE', oldObject: [] }),
     'request.oldObject is not a Kubernetes object',
   ],
-  ['too deep', '['.repeat(201), 'the body is nested deeper than 200 levels'],
-  ['too deep by far', '['.repeat(3_000_000), 'the body is nested deeper than 200 levels'],
+  ['201 levels of nesting', '['.repeat(201), 'the body is nested deeper than 200 levels'],
+  ['3 million levels of nesting', '['.repeat(3_000_000), 'the body is nested deeper than 200 levels'],
   [
-    'a name that is none',
+    'a name longer than 253 characters',
     admission({ uid: 'u', operation: 'DELETE', oldObject: { ...OBJECT, metadata: { name: 'x'.repeat(254) } } }),
     'request.oldObject is not a Kubernetes object',
   ],
   [
-    'too many values',
+    'more than 25,000 values',
     admission({ uid: 'u', operation: 'DELETE', oldObject: Array<number>(25_000).fill(0) }),
     'the review has more than 25000 values: use several smaller objects',
   ],
 ]
 for (const [name, body, message] of REFUSED) {
-  test(`no admission review: ${name}`, () => assert.deepEqual(readAdmission(body), { ok: false, message }))
+  test(`parseAdmissionReview rejects an invalid body: ${name}`, () =>
+    assert.deepEqual(readAdmission(body), { ok: false, message }))
 }
 
-test('brackets and commas in strings, behind escapes, are neither depth nor number', () => {
+test('parseAdmissionReview does not count brackets and commas inside strings, even after escapes', () => {
   const reading = readAdmission(
     admission({ uid: `\\"${'['.repeat(500)}${','.repeat(30_000)}\\\\`, operation: 'DELETE' }),
   )
   assert.equal(reading.ok, true)
 })
 
-test('a string that never ends is read once', () => {
+test('parseAdmissionReview rejects an unterminated string in linear time', () => {
   const started = performance.now()
   assert.equal(readAdmission(`"${'\\"'.repeat(1_500_000)}`).ok, false)
   assert.ok(performance.now() - started < 2000)
 })
 
-test('an admission review is what the API server asks', () => {
+test('parseAdmissionReview returns the operation and both objects with normalized metadata', () => {
   const body = admission({
     uid: 'u',
     operation: 'UPDATE',
@@ -105,31 +110,35 @@ test('an admission review is what the API server asks', () => {
   })
 })
 
-/** [name, body of a conversion review, why it is invalid] */
+/** Each case is [name, ConversionReview body, expected error message]. */
 const UNCONVERTED: readonly (readonly [string, string, string])[] = [
   [
-    'an admission review',
+    'an AdmissionReview',
     admission({}),
     'this is no ConversionReview of apiextensions.k8s.io/v1 or apiextensions.k8s.io/v1beta1',
   ],
-  ['no version', conversion({ uid: 'u', objects: [] }), 'request.desiredAPIVersion is not text'],
-  ['no objects', conversion({ uid: 'u', desiredAPIVersion: 'v' }), 'request.objects is no list of up to 5000 objects'],
+  ['a missing desiredAPIVersion', conversion({ uid: 'u', objects: [] }), 'request.desiredAPIVersion is not text'],
   [
-    'objects whose conversion would keep others waiting',
+    'a missing objects list',
+    conversion({ uid: 'u', desiredAPIVersion: 'v' }),
+    'request.objects is no list of up to 5000 objects',
+  ],
+  [
+    'more than 5000 objects',
     conversion({ uid: 'u', desiredAPIVersion: 'v', objects: Array.from({ length: 5001 }, () => OBJECT) }),
     'request.objects is no list of up to 5000 objects',
   ],
   [
-    'one is no object',
+    'an element that is not an object',
     conversion({ uid: 'u', desiredAPIVersion: 'v', objects: [OBJECT, 7] }),
     'request.objects holds something other than Kubernetes objects',
   ],
 ]
 for (const [name, body, message] of UNCONVERTED) {
-  test(`no conversion review: ${name}`, () => assert.deepEqual(readConversion(body), { ok: false, message }))
+  test(`parseConversionReview rejects ${name}`, () => assert.deepEqual(readConversion(body), { ok: false, message }))
 }
 
-test('a conversion review keeps its objects as they are', () => {
+test('parseConversionReview returns the objects unchanged', () => {
   const request = { uid: 'u', desiredAPIVersion: 'metallb.io/v1beta2', objects: [OBJECT] }
   assert.deepEqual(readConversion(conversion(request)), {
     ok: true,
@@ -142,7 +151,7 @@ test('a conversion review keeps its objects as they are', () => {
   })
 })
 
-test('answers are what the API server reads', () => {
+test('admission and conversion responses have the format that the API server expects', () => {
   const refusal = { message: 'no', causes: [] }
   assert.deepEqual(admissionAnswer('u', { refusal: null, warnings: [] }), {
     apiVersion: 'admission.k8s.io/v1',

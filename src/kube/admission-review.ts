@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The two requests that an API server sends to a webhook, and their answers:
+ * Parses the two review requests that the API server sends to a webhook, and builds their responses:
  *
  *   {"apiVersion": "admission.k8s.io/v1",     "kind": "AdmissionReview",  "request": {uid, operation, object, …}}
  *   {"apiVersion": "apiextensions.k8s.io/v1", "kind": "ConversionReview", "request": {uid, desiredAPIVersion, objects}}
  *
- * Conversions also arrive as v1beta1, which has the same fields: the CRD of MetalLB requests that version.
+ * A ConversionReview may also arrive as v1beta1, which has the same fields, because MetalLB's CRD requests that
+ * version.
  *
- * Anyone who reaches the port may send anything. Any other request gets a message that says what is wrong.
+ * The webhook port is unauthenticated, so the input is untrusted. An invalid request yields an error message.
  */
 import type { KubeObject } from '../lib/object.ts'
 import { type Fields, isRecord, parsedJson, textAt, textsOf } from '../lib/unchecked.ts'
@@ -15,12 +16,21 @@ import { type Fields, isRecord, parsedJson, textAt, textsOf } from '../lib/unche
 type Sort = Readonly<{
   kind: string
   apiVersions: readonly string[]
-  /** Maximum number of fields and list entries: each takes time, and more memory than its text. */
+  /**
+   * Maximum number of JSON fields and array elements in the review. Each costs parse time and more memory than its
+   * text.
+   */
   mostValues: number
 }>
-/** Enough for a pool of 10,000 ranges, in its old and its new version. */
+/**
+ * Accepted versions and size limit of an AdmissionReview. The limit fits the old and new object of a pool with 10,000
+ * ranges.
+ */
 const ADMISSION: Sort = { kind: 'AdmissionReview', apiVersions: ['admission.k8s.io/v1'], mostValues: 25_000 }
-/** Enough for 2,000 peers: the API server converts all objects of a list at once. */
+/**
+ * Accepted versions and size limit of a ConversionReview. The limit fits 2,000 BGPPeers, because the API server
+ * converts a whole list in one request.
+ */
 const CONVERSION: Sort = {
   kind: 'ConversionReview',
   apiVersions: ['apiextensions.k8s.io/v1', 'apiextensions.k8s.io/v1beta1'],
@@ -28,9 +38,15 @@ const CONVERSION: Sort = {
 }
 const OPERATIONS = ['CREATE', 'UPDATE', 'DELETE', 'CONNECT'] as const
 
-/** Objects of the API server have less than 30 levels. Recursion over much deeper ones would overflow the stack. */
+/**
+ * Maximum JSON nesting depth of a review. Real objects have fewer than 30 levels; much deeper ones would overflow the
+ * stack in recursive code.
+ */
 const MAX_DEPTH = 200
-/** The API server checks this before it calls. Here, names are copied to messages and the log. */
+/**
+ * Maximum length of an object name or namespace. The API server enforces it too; it is checked again because names are
+ * copied into messages and logs.
+ */
 const MAX_NAME = 253
 
 export type AdmissionRequest = Readonly<{
@@ -42,16 +58,19 @@ export type AdmissionRequest = Readonly<{
   oldObject: KubeObject | null
 }>
 
-/** Content of the Status that the client gets: a message for people, and causes for programs. */
+/**
+ * Reason for denying an admission request, returned to the client as a Status: a human-readable message and
+ * machine-readable causes.
+ */
 export type AdmissionRefusal = Readonly<{
   message: string
   causes: readonly Readonly<{ reason: string; field: string; message: string }>[]
 }>
 
 export type AdmissionVerdict = Readonly<{
-  /** Null: the object is accepted. */
+  /** The reason for denying the request, or null if it is allowed. */
   refusal: AdmissionRefusal | null
-  /** Shown to the author of the object. The API server shortens those over 256 characters. */
+  /** Admission warnings shown to the API client. The API server truncates warnings longer than 256 characters. */
   warnings: readonly string[]
 }>
 
@@ -62,16 +81,20 @@ export type RawObject = Readonly<{
 }>
 export type ConversionRequest = Readonly<{
   uid: string
-  /** Version of the review; the answer must have the same. */
+  /** The apiVersion of the ConversionReview, which the response must echo. */
   apiVersion: string
   desiredApiVersion: string
   objects: readonly RawObject[]
 }>
 export type Conversion = Readonly<{ ok: true; objects: readonly unknown[] }> | Readonly<{ ok: false; message: string }>
 
-/** A request, or a message that says why it is invalid. */
+/** Result of parsing a webhook review: the request, or a message that explains why it is invalid. */
 export type AdmissionReading<T> = Readonly<{ ok: true; request: T }> | Readonly<{ ok: false; message: string }>
 
+/**
+ * Parses the JSON body of an admission.k8s.io/v1 AdmissionReview. Returns the request, or an error message if it is
+ * invalid.
+ */
 export function readAdmission(body: string): AdmissionReading<AdmissionRequest> {
   const reading = readReview(body, ADMISSION)
   if (!reading.ok) return reading
@@ -86,6 +109,10 @@ export function readAdmission(body: string): AdmissionReading<AdmissionRequest> 
   return { ok: true, request: { uid, operation: known, object: after, oldObject: before } }
 }
 
+/**
+ * Parses the JSON body of a ConversionReview (v1 or v1beta1). Returns the request, or an error message if it is
+ * invalid.
+ */
 export function readConversion(body: string): AdmissionReading<ConversionRequest> {
   const reading = readReview(body, CONVERSION)
   if (!reading.ok) return reading
@@ -98,6 +125,7 @@ export function readConversion(body: string): AdmissionReading<ConversionRequest
   return { ok: true, request: { uid, apiVersion, desiredApiVersion: desiredAPIVersion, objects: raw } }
 }
 
+/** Builds the AdmissionReview response for the request `uid`. A denial becomes a Status with code 403. */
 export function admissionAnswer(uid: string, { refusal, warnings }: AdmissionVerdict): unknown {
   const said = warnings.length > 0 ? { warnings } : {}
   const envelope = { apiVersion: 'admission.k8s.io/v1', kind: ADMISSION.kind }
@@ -107,6 +135,7 @@ export function admissionAnswer(uid: string, { refusal, warnings }: AdmissionVer
   return { ...envelope, response: { uid, allowed: false, status, ...said } }
 }
 
+/** Builds the ConversionReview response, which carries either the converted objects or the failure message. */
 export function conversionAnswer({ uid, apiVersion }: ConversionRequest, conversion: Conversion): unknown {
   const response = conversion.ok
     ? { uid, convertedObjects: conversion.objects, result: { status: 'Success' } }
@@ -136,7 +165,10 @@ function readReview(
     : no('request.uid is not text')
 }
 
-/** Counts brackets and commas outside strings: JSON.parse would accept any number, and block the process. */
+/**
+ * Checks the nesting depth and value count of a JSON body by counting brackets and commas outside strings. Returns an
+ * error message or null. It runs before JSON.parse, which has no limits and would block the event loop.
+ */
 function shapeFlawOf(body: string, mostValues: number): string | null {
   let depth = 0
   let values = 1
@@ -145,7 +177,7 @@ function shapeFlawOf(body: string, mostValues: number): string | null {
     const character = body[at]
     if (character === '"') inString = !inString
     else if (inString)
-      at += character === '\\' ? 1 : 0 // an escaped character does not end the string
+      at += character === '\\' ? 1 : 0 // An escaped character does not end the string.
     else if (character === '[' || character === '{') depth++
     else if (character === ']' || character === '}') depth--
     else if (character === ',') values++
@@ -155,7 +187,10 @@ function shapeFlawOf(body: string, mostValues: number): string | null {
   return null
 }
 
-/** Returns undefined if it is no object. The name is '' if it is still to be generated (generateName). */
+/**
+ * Parses `object` or `oldObject` of an admission request. Returns null for null, and undefined if the value is not a
+ * valid Kubernetes object. The name is '' if it has not been generated yet (generateName).
+ */
 function readObject(value: unknown, namespace: string): KubeObject | null | undefined {
   if (value === null) return null
   if (!isRawObject(value) || typeof value['kind'] !== 'string') return undefined

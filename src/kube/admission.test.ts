@@ -45,7 +45,8 @@ type Answer = Readonly<{ status: number; text: string }>
 async function ask(options: RequestOptions, ...chunks: readonly (string | Buffer)[]): Promise<Answer> {
   const trusted = { host: '127.0.0.1', servername: HOST, ca, port, agent: false }
   const sent = request({ ...trusted, method: 'POST', path: '/admit', ...options })
-  sent.on('error', () => undefined) // also after an answer: the server does not read all of a body that is too long
+  // An error may also follow the response, because the server does not read all of an oversized body.
+  sent.on('error', () => undefined)
   for (const chunk of chunks) sent.write(chunk)
   sent.end()
   const [response] = await once(sent, 'response')
@@ -57,7 +58,7 @@ async function ask(options: RequestOptions, ...chunks: readonly (string | Buffer
 const review = (operation: string) =>
   JSON.stringify({ apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', request: { uid: 'u', operation } })
 
-test('a review is answered', async () => {
+test('WebhookServer responds to an AdmissionReview', async () => {
   const { status, text } = await ask({ path: '/admit?timeout=10s' }, review('DELETE'))
   const response = { uid: 'u', allowed: true, warnings: ['DELETE'] }
   const expected = { apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', response }
@@ -65,29 +66,29 @@ test('a review is answered', async () => {
 })
 
 const spread = Array.from({ length: 8 }, () => Buffer.alloc(MAX_BODY_BYTES / 4, 'a'))
-/** [name, request, body, status, message] */
+/** Each case is [name, request options, body chunks, expected status, expected message]. */
 const REFUSED: readonly (readonly [string, RequestOptions, readonly (string | Buffer)[], number, string])[] = [
-  ['another method', { method: 'PUT' }, [review('DELETE')], 405, 'a review is sent by POST\n'],
-  ['not JSON', {}, ['x'], 400, 'the body is not JSON\n'],
-  ['not UTF-8', {}, [Buffer.from([0xff, 0xfe, 0])], 400, 'the body is not JSON\n'],
+  ['a method other than POST', { method: 'PUT' }, [review('DELETE')], 405, 'a review is sent by POST\n'],
+  ['a body that is not JSON', {}, ['x'], 400, 'the body is not JSON\n'],
+  ['a body that is not UTF-8', {}, [Buffer.from([0xff, 0xfe, 0])], 400, 'the body is not JSON\n'],
   ['nothing', {}, [], 400, 'the body is not JSON\n'],
   [
-    'the other review',
+    'an AdmissionReview on the conversion path',
     { path: '/convert' },
     [review('DELETE')],
     400,
     'this is no ConversionReview of apiextensions.k8s.io/v1 or apiextensions.k8s.io/v1beta1\n',
   ],
-  ['a long body without its length', {}, spread, 413, `a review is at most ${MAX_BODY_BYTES} bytes long\n`],
+  ['an oversized body without Content-Length', {}, spread, 413, `a review is at most ${MAX_BODY_BYTES} bytes long\n`],
   [
-    'a body said to be long',
+    'an oversized Content-Length',
     { headers: { 'Content-Length': MAX_BODY_BYTES + 1 } },
     ['x'],
     413,
     `a review is at most ${MAX_BODY_BYTES} bytes long\n`,
   ],
   [
-    'what cannot be told now',
+    'a handler that cannot reach the API server',
     {},
     [review('CONNECT')],
     503,
@@ -95,20 +96,20 @@ const REFUSED: readonly (readonly [string, RequestOptions, readonly (string | Bu
   ],
 ]
 for (const [name, options, chunks, status, text] of REFUSED) {
-  test(`refused in one sentence: ${name}`, async () => {
+  test(`WebhookServer responds with a one-line error: ${name}`, async () => {
     failures.length = 0
     assert.deepEqual(await ask(options, ...chunks), { status, text })
     assert.deepEqual(failures, [`${status} ${text.trimEnd()}`])
   })
 }
 
-test('a body of just the longest length is read', async () => {
+test('WebhookServer accepts a body of exactly the maximum size', async () => {
   const body = review('DELETE')
   const { status } = await ask({}, body + ' '.repeat(MAX_BODY_BYTES - body.length))
   assert.equal(status, 200)
 })
 
-test('older TLS is refused', async () => {
+test('WebhookServer rejects a TLS version below the configured minimum', async () => {
   const old = connect({ host: '127.0.0.1', port, ca, servername: HOST, maxVersion: 'TLSv1.2' })
   const [refused] = await once(old, 'error')
   assert.match(String(refused), /protocol version/i)
@@ -122,19 +123,22 @@ async function serialOf(): Promise<string> {
   return serialNumber
 }
 
-test('a new certificate is used for the next connection', async () => {
+test('WebhookServer serves a replaced certificate on the next connection', async () => {
   const before = await serialOf()
   server.useIdentity(next)
   assert.notEqual(await serialOf(), before)
 })
 
-/** Resolves when the connection is closed. `once` would reject if it ends with a reset, which is allowed here. */
+/**
+ * Resolves when the socket closes. `once` is not used because it would reject on a connection reset, which is
+ * acceptable here.
+ */
 async function closed(socket: Socket): Promise<void> {
   socket.on('error', () => undefined).resume()
   await new Promise((resolve) => socket.once('close', resolve))
 }
 
-test('who connects and says nothing, or sends a body byte by byte, is cut off', async () => {
+test('WebhookServer disconnects clients that send nothing or send the body one byte at a time', async () => {
   const started = performance.now()
   const silent = connect({ host: '127.0.0.1', port, ca, servername: HOST })
   const slow = connect({ host: '127.0.0.1', port, ca, servername: HOST })
@@ -146,7 +150,7 @@ test('who connects and says nothing, or sends a body byte by byte, is cut off', 
   assert.ok(performance.now() - started < 20_000)
 })
 
-test('whoever asks again as soon as there is an answer keeps his connection', async () => {
+test('WebhookServer keeps the connection of a client that sends back-to-back requests', async () => {
   const body = { start: review('DELETE'), repeated: '', times: 0, end: '' }
   const place = { secure: true, port, path: '/admit', localAddress: '127.0.0.1' }
   const endFlood = await beginFlood({ ...place, connections: 2, body })
@@ -156,7 +160,10 @@ test('whoever asks again as soon as there is an answer keeps his connection', as
   assert.equal(cut, 0)
 })
 
-/** Differs from the address of the legitimate callers, because the kernel limits the connections of each address. */
+/**
+ * Source address of the attacker. It differs from that of legitimate clients because the kernel limits connections per
+ * address.
+ */
 const STRANGER = { host: '127.0.0.1', localAddress: '127.0.0.9' }
 const plain = () => createConnection({ ...STRANGER, port })
 const secure = () => connect({ ...STRANGER, port, ca, servername: HOST })
@@ -166,18 +173,18 @@ const begun = () => {
   socket.write(Buffer.alloc(MAX_BODY_BYTES - 1, 'a'))
   return socket
 }
-/** [what strangers hold, how many, how each begins, the event when it is there] */
+/** Each case is [description, number of connections, function that opens one, event that signals it is ready]. */
 const HELD: readonly (readonly [string, number, () => Socket, string])[] = [
-  ['connections without a word', 300, plain, 'connect'],
-  ['connections without a request', 300, secure, 'secureConnect'],
-  ['bodies without an end', 8, begun, 'drain'],
+  ['TCP connections without a TLS handshake', 300, plain, 'connect'],
+  ['TLS connections without a request', 300, secure, 'secureConnect'],
+  ['requests with an unfinished body', 8, begun, 'drain'],
 ]
 for (const [what, count, open, there] of HELD) {
-  test(`whoever holds ${count} ${what} keeps nobody from an answer`, async () => {
+  test(`WebhookServer still responds while an attacker holds ${count} ${what}`, async () => {
     const held = Array.from({ length: count }, open)
     const settled = held.map((socket) => Promise.race([closed(socket), new Promise((go) => socket.once(there, go))]))
     try {
-      await Promise.race([Promise.all(settled), sleep(5000)]) // the kernel may hold back some of them
+      await Promise.race([Promise.all(settled), sleep(5000)]) // The kernel may delay some of the connections.
       for (let asked = 0; asked < 50; asked++) {
         const { status, text } = await ask({}, review('DELETE'))
         assert.equal(status, 200, text)

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The HTTPS server that an API server calls before it stores an object, and to convert objects. HTTP/1.1 only.
+ * HTTPS server for the admission and conversion webhooks. It supports HTTP/1.1 only.
  *
- * Every Pod of a cluster can reach this port, without authentication. So the size of each body and of all bodies
- * together is limited, and slow callers are disconnected. An invalid request gets only an error message. Computation
- * for a caller waits for its turn (turns.ts).
+ * Every Pod in the cluster can reach this port without authentication. The server therefore limits the size of each
+ * body and of all bodies together, and disconnects slow clients. An invalid request gets only an error message. CPU
+ * time is shared between clients by a FairScheduler.
  */
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -25,23 +25,29 @@ import {
   readConversion,
 } from './admission-review.ts'
 
-/** Maximum length of a body; the API server accepts no longer request itself. */
+/** Maximum size of a webhook request body in bytes. It equals the API server's request size limit. */
 export const MAX_BODY_BYTES = 3 * 2 ** 20
-/** Memory for all connections: 256 idle ones, or 8 long bodies. The controller has 128 MiB in total. */
+/**
+ * Memory budget for all webhook connections: 256 idle connections or 8 maximum-size bodies. The controller has 128 MiB
+ * in total.
+ */
 const ROOM_BYTES = 8 * MAX_BODY_BYTES
-/** Memory that TLS needs for one connection. */
+/** Estimated memory use of one TLS connection. */
 const CONNECTION_BYTES = 96 * 2 ** 10
-/** Time limit for receiving a whole request. By default, the API server waits 10 s for the answer. */
+/** Timeout for receiving a complete request. The API server's default webhook timeout is also 10 s. */
 const REQUEST_MS = 10_000
 const HEADERS_MS = 5_000
-/** Longer than the 90 s for which an API server keeps an idle connection, so that the API server closes it first. */
+/**
+ * Keep-alive timeout. It exceeds the API server's 90 s idle timeout, so that the API server closes the connection
+ * first.
+ */
 const IDLE_MS = 120_000
-/** Time for connections to finish when the server closes. */
+/** Grace period for in-flight requests when the server shuts down. */
 const CLOSING_MS = 2_000
 
 /**
- * What the server does at a path. `decide` may throw Fault if it cannot decide; the caller then gets a 503 and follows its
- * failurePolicy. Any other error is a bug. Long computations go through `compute`.
+ * Handler for one webhook path. `decide` may throw OperationalError if it cannot reach a decision; the API server then
+ * gets a 503 and applies its failurePolicy. Any other error is a bug. CPU-intensive work must go through `compute`.
  */
 export type WebhookRoute =
   | Readonly<{ review: 'admission'; decide(request: AdmissionRequest, compute: Compute): Promise<AdmissionVerdict> }>
@@ -51,19 +57,20 @@ type Identity = Readonly<{ cert: string; key: string }>
 
 export type AdmissionOptions = Readonly<{
   routeOf(path: string): WebhookRoute
-  /** PEM; null: connections fail until `useIdentity` is called. */
+  /** Serving certificate and key in PEM. If null, handshakes fail until `setCertificate` is called. */
   identity: Identity | null
   tls: Readonly<{ minVersion: 'TLSv1.2' | 'TLSv1.3'; ciphers?: string; ecdhCurve?: string }>
-  /** 0: any free port. */
+  /** TCP port to listen on; 0 picks a free port. */
   port: number
-  /** Default: all addresses. */
+  /** Address to listen on. Defaults to all addresses. */
   host?: string
-  /** Called for each error message that is sent instead of an answer. It does not name the path, which may be a secret. */
+  /** Called for each HTTP error response. The path is left out because it may be a secret. */
   onFailure(failure: Readonly<{ status: number; message: string }>): void
-  /** Gets the server before it listens, to set options of the kernel. */
+  /** Called with the server before it starts listening, to set socket options. */
   prepare?(server: Server): void
 }>
 
+/** Serves the admission and conversion webhooks over HTTPS, with limits on memory and request time. */
 export class AdmissionServer {
   readonly #options: AdmissionOptions
   readonly #server: Server
@@ -84,7 +91,7 @@ export class AdmissionServer {
     this.#server.on('tlsClientError', (_error, socket) => socket.destroy())
   }
 
-  /** Resolves with the port when the server listens. Throws Fault `cannotListen`. */
+  /** Starts listening and resolves with the bound port. Throws OperationalError `cannotListen`. */
   async listen(): Promise<number> {
     const { port, host } = this.#options
     this.#server.listen({ port, ...(host !== undefined && { host }) })
@@ -101,12 +108,12 @@ export class AdmissionServer {
     return typeof address === 'object' && address !== null ? address.port : port
   }
 
-  /** Sets the certificate for new connections; open ones keep theirs. */
+  /** Sets the serving certificate for new connections. Established connections are not affected. */
   useIdentity(identity: Identity): void {
     this.#server.setSecureContext({ ...this.#options.tls, ...identity })
   }
 
-  /** Takes no more calls, and gives those in progress a moment to finish. */
+  /** Stops accepting connections and gives in-flight requests SHUTDOWN_GRACE_MS to finish. */
   async close(): Promise<void> {
     const closed = once(this.#server, 'close')
     this.#server.close()
@@ -117,7 +124,7 @@ export class AdmissionServer {
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const [path = ''] = (request.url ?? '').split('?', 1) // the API server adds its time limit as a query
+    const [path = ''] = (request.url ?? '').split('?', 1) // The API server appends its timeout as a query parameter.
     const route = this.#options.routeOf(path)
     if (request.method !== 'POST') return this.#fail(response, 405, 'a review is sent by POST')
     try {
@@ -142,7 +149,7 @@ export class AdmissionServer {
     const chunks: Buffer[] = []
     let bytes = 0
     try {
-      // Leaving the loop must not destroy the connection, which still has to carry the answer.
+      // Leaving the loop must not destroy the connection, because the response still has to be sent.
       for await (const chunk of request.iterator({ destroyOnReturn: false })) {
         bytes += chunk.length
         if (bytes > MAX_BODY_BYTES) return 'tooLong'
@@ -151,11 +158,11 @@ export class AdmissionServer {
       }
       return Buffer.concat(chunks)
     } catch {
-      return 'gone' // the caller hung up, was too slow, or had to make room for others
+      return 'gone' // The client disconnected, timed out or was evicted by the connection limiter.
     }
   }
 
-  /** Closes the connection, because the unread rest of a body may still arrive on it. */
+  /** Sends an HTTP error and closes the connection, because the unread rest of the body may still arrive on it. */
   #fail(response: ServerResponse, status: number, message: string): void {
     if (response.headersSent || response.destroyed) return
     this.#options.onFailure({ status, message })
@@ -163,7 +170,7 @@ export class AdmissionServer {
   }
 }
 
-/** Returns the text of the answer. */
+/** Parses a review, runs the route's handler and returns the serialized response. */
 async function answerTo(route: WebhookRoute, body: Buffer, compute: Compute): Promise<AdmissionReading<string>> {
   if (route.review === 'conversion') {
     return await compute(() => {

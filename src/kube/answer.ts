@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Turns refusals of the API server, and missing answers, into faults. */
+/** Converts API server error responses and connection failures into KubeError. */
 
 import type { IncomingHttpHeaders } from 'node:http'
 import { errnoOf, reasonOf } from '../lib/fault.ts'
 import { fieldAt, parsedJson, textAt } from '../lib/unchecked.ts'
 import { KubeFault, type KubeFaultCode, type KubeRequest } from './api.ts'
 
-/** Maximum length of a quote from a body that contains no Status. */
+/** Maximum length of a response excerpt in an error message. */
 const MAX_QUOTE_CHARS = 300
 
 const CODES: Readonly<Record<number, KubeFaultCode>> = {
@@ -18,12 +18,15 @@ const CODES: Readonly<Record<number, KubeFaultCode>> = {
   429: 'throttled',
 }
 
-/** Names the request in messages. */
+/** Formats an API request as "METHOD path" for use in error messages. */
 export function nameOf({ method, path }: KubeRequest): string {
   return `${method} ${path}`
 }
 
-/** Returns the fault for an answer other than 2xx. `body` is a Status, or any text from a proxy in between. */
+/**
+ * Converts a non-2xx API response into a KubeError. `body` is a Kubernetes Status, or arbitrary text from an
+ * intermediate proxy.
+ */
 export function refusalOf(
   request: KubeRequest,
   { status, headers, body }: Readonly<{ status: number; headers: IncomingHttpHeaders; body: string }>,
@@ -41,7 +44,7 @@ export function refusalOf(
   return new KubeFault(kind, `${nameOf(request)}: ${words} (status ${status})`)
 }
 
-/** Returns the fault for an event of type ERROR in a watch, whose object is a Status. */
+/** Converts the Status object of a watch event of type ERROR into a KubeError. */
 export function errorEventOf(request: KubeRequest, status: unknown): KubeFault {
   const number = fieldAt(status, 'code')
   const code = typeof number === 'number' && number >= 400 ? number : 500
@@ -68,7 +71,9 @@ const WORDS: Readonly<Record<string, string>> = {
 }
 const CERTIFICATE = /CERT|SIGNATURE/
 
-/** Returns the fault for a connection that failed or was lost. `server` is host and port. */
+/**
+ * Wraps a failed or lost connection to the API server in a KubeError with code `unavailable`. `server` is "host:port".
+ */
 export function failureOf(request: KubeRequest, server: string, thrown: unknown): KubeFault {
   if (thrown instanceof KubeFault) return thrown
   const why = WORDS[errnoOf(thrown)] ?? reasonOf(thrown)
@@ -76,16 +81,21 @@ export function failureOf(request: KubeRequest, server: string, thrown: unknown)
   return new KubeFault(kind, `${nameOf(request)}: no answer from ${server}: ${why}`, thrown)
 }
 
-/** Whether a certificate was rejected, so that newer credentials may help. */
+/**
+ * Reports whether an error is a TLS certificate verification failure, in which case reloading the credentials may help.
+ */
 export function isDistrust(thrown: unknown): boolean {
   return CERTIFICATE.test(errnoOf(thrown))
 }
 
-/** Parses Retry-After, in seconds or as a date (RFC 9110 §10.2.3); null if it is neither. */
+/**
+ * Parses a Retry-After header, given in seconds or as an HTTP date (RFC 9110 §10.2.3). Returns the delay in
+ * milliseconds, or null if the header is missing or invalid.
+ */
 export function parseRetryAfter(text: string | undefined, nowMs: number = Date.now()): number | null {
   if (text === undefined || text === '') return null
   if (/^\d{1,9}$/.test(text)) return Number(text) * 1000
-  // Date.parse accepts almost anything: "-1" is a date in 2001.
+  // Date.parse accepts almost anything: it parses "-1" as a date in 2001.
   const atMs = text.endsWith(' GMT') ? Date.parse(text) : Number.NaN
   return Number.isNaN(atMs) ? null : Math.max(0, atMs - nowMs)
 }

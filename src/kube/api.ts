@@ -1,36 +1,54 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A request to the API server, and its possible results. `client.ts` sends it over HTTPS. */
+/**
+ * Interface of the Kubernetes API client: requests, patch content types and errors. client.ts implements it over HTTPS.
+ */
 import { Fault } from '../lib/fault.ts'
 
 export const JSON_TYPE = 'application/json'
 export const MERGE_PATCH = 'application/merge-patch+json'
-/** A list of operations (RFC 6902). If a `test` operation fails, nothing changes and the answer is 422. */
+/**
+ * Content type of a JSON Patch (RFC 6902). If a `test` operation fails, nothing changes and the API server responds
+ * with 422.
+ */
 export const JSON_PATCH = 'application/json-patch+json'
-/** As a merge patch, but lists such as `webhooks` are merged by name. Not for custom resources. */
+/**
+ * Content type of a strategic merge patch, which merges lists such as `webhooks` by name. Custom resources do not
+ * support it.
+ */
 export const STRATEGIC_PATCH = 'application/strategic-merge-patch+json'
-/** Server-side apply; JSON is valid YAML. Accepts the query parameters `fieldManager` and `force`. */
+/**
+ * Content type of server-side apply, which accepts the query parameters `fieldManager` and `force`. The body may be
+ * JSON, which is valid YAML.
+ */
 export const APPLY_PATCH = 'application/apply-patch+yaml'
 
 export type KubeRequest = Readonly<{
   method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
-  /** Absolute path, as from `pathOf`. */
+  /** Absolute URL path, as returned by `buildResourcePath`. */
   path: string
   query?: Readonly<Record<string, string>>
   body?: unknown
-  /** Type of the body; default: JSON. */
+  /** Content type of the body. Defaults to JSON. */
   contentType?: string
-  /** Time limit for the whole answer; default: 10 s. */
+  /** Timeout for receiving the complete response. Defaults to 10 s. */
   timeoutMs?: number
-  /** Cancels the request, which then throws a fault with code `aborted`. */
+  /** Cancels the request, which then throws a KubeError with code `aborted`. */
   signal?: AbortSignal
-  /** Called when a stream gets its 2xx status, which for a watch may be long before the first byte. */
+  /**
+   * Called when a streaming request receives its 2xx status. For a watch, this may be long before the first byte of the
+   * body.
+   */
   onOpen?(): void
 }>
 
 /**
- * Why a request failed. `unavailable`: no answer, a lost connection or a 5xx; `expired`: 410, the resourceVersion or
- * continue token no longer exists; `throttled`: 429; `invalid`: any other 4xx; `aborted`: by the caller's signal, or by
- * `close`.
+ * Reason why an API request failed.
+ *
+ * - `unavailable`: no response, a lost connection or a 5xx status
+ * - `expired`: 410, the resourceVersion or continue token no longer exists
+ * - `throttled`: 429
+ * - `invalid`: any other 4xx status
+ * - `aborted`: cancelled by the caller's signal or by `close`
  */
 export type KubeFaultCode =
   | 'unavailable'
@@ -47,35 +65,41 @@ export type KubeFaultCode =
 
 export type KubeFaultKind = Readonly<{
   code: KubeFaultCode
-  /** HTTP status; 0 if there was no answer. */
+  /** HTTP status code, or 0 if there was no response. */
   status: number
-  /** From Retry-After; null if there is none. */
+  /** Delay requested by the Retry-After header, or null if there is none. */
   retryAfterMs: number | null
 }>
 
-/** Thrown by every failed call to the API server; the message has the method, the path and the server's words. */
+/**
+ * Error thrown by every failed API request. The message contains the method, the path and the API server's error
+ * message.
+ */
 export class KubeFault extends Fault<KubeFaultKind> {}
 
 export interface KubeApi {
-  /** Maximum size of an object in lists and watches. Default: that of json-items. */
+  /** Maximum size in bytes of one object in a list or watch. Defaults to MAX_OBJECT_BYTES. */
   readonly maxObjectBytes?: number
-  /** Returns the parsed JSON of a 2xx answer, without checking its content. Never retries. Throws KubeFault. */
+  /** Sends a request and returns the parsed JSON of a 2xx response, unvalidated. Never retries. Throws KubeError. */
   request(request: KubeRequest): Promise<unknown>
   /**
-   * Yields the body of a 2xx answer as it arrives, for long lists and watches. Throws KubeFault if the connection is
-   * lost. Leaving the iteration closes it. Here, `timeoutMs` limits the silence between two pieces.
+   * Sends a request and yields the body of a 2xx response as it arrives, for large lists and watches. Throws KubeError
+   * if the connection is lost. Leaving the iteration closes the connection. `timeoutMs` limits the idle time between
+   * two chunks.
    */
   stream(request: KubeRequest): AsyncIterable<Buffer>
   /** Closes all connections. */
   close(): void
 }
 
-/** Whether this is a KubeFault with one of these codes. */
+/** Reports whether a thrown value is a KubeError with one of the given codes. */
 export function hasCode(thrown: unknown, ...codes: readonly KubeFaultCode[]): thrown is KubeFault {
   return thrown instanceof KubeFault && codes.includes(thrown.kind.code)
 }
 
-/** The answer; null if the object of this request does not exist. Throws any other KubeFault. */
+/**
+ * Awaits an API request and returns its result, or null if the object does not exist (404). Rethrows any other error.
+ */
 export async function orNull<T>(request: Promise<T>): Promise<T | null> {
   try {
     return await request
@@ -85,7 +109,7 @@ export async function orNull<T>(request: Promise<T>): Promise<T | null> {
   }
 }
 
-/** Whether the object of this request exists. Throws KubeFault, but for one that does not. */
+/** Awaits an API request and reports whether the requested object exists. Rethrows any error other than 404. */
 export async function isThere(request: Promise<unknown>): Promise<boolean> {
   return (await orNull(request.then(() => true))) ?? false
 }

@@ -2,13 +2,13 @@
 import type { Clock, Timer } from '../lib/clock.ts'
 
 const WAIT_MS = 1000
-/** So many events are delivered within one slice of a turn. */
+/** Maximum number of batched watch events. This many can be delivered within one time slice. */
 const MOST_WAITING = 128
 
 /**
- * The events of a source that nobody waits for. They are delivered together: after a second, or before the next event
- * that cannot wait, so the order stays the same. An event that wakes the process alone costs thirty times as much as
- * one of many, because the processor's caches are cold.
+ * Batches low-priority watch events. A batch is delivered after one second, or before the next urgent event so that the
+ * order is preserved. An event that wakes the process by itself costs thirty times as much CPU as one in a batch,
+ * because the CPU caches are cold.
  */
 export class Backlog {
   readonly #clock: Clock
@@ -19,7 +19,7 @@ export class Backlog {
     this.#clock = clock
   }
 
-  /** Calls `deliver` later. False: too many events wait, and this one is not taken. */
+  /** Adds a delivery callback to the batch. Returns false, without adding it, if the batch is full. */
   add(deliver: () => void): boolean {
     if (this.#waiting.length >= MOST_WAITING) return false
     this.#waiting.push(deliver)
@@ -27,7 +27,7 @@ export class Backlog {
     return true
   }
 
-  /** Delivers all waiting events now. */
+  /** Delivers all batched events immediately. */
   release(): void {
     this.#timer?.cancel()
     this.#timer = undefined

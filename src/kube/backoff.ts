@@ -1,22 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 import { applyJitter, computeBackoffMs } from '../lib/backoff.ts'
 
-/** Pause after the second failure in a row; it doubles with each further failure. */
+/** Backoff after the second consecutive failure. It doubles with each further failure. */
 const FIRST_PAUSE_MS = 500
-/** Long enough to protect a restarted API server from all its clients, short enough for people who wait. */
+/**
+ * Upper limit of the backoff: long enough to protect a restarted API server from its clients, and short enough for a
+ * waiting user.
+ */
 const LONGEST_PAUSE_MS = 30_000
-/** Longest pause that a server can request. */
+/** Upper limit of the delay that a server can request with Retry-After. */
 const LONGEST_ASKED_MS = 120_000
 
 /**
- * Returns how long to wait before the next attempt. There is none after the first failure, because every network loses
- * connections (proxy timeouts, restarts). `random` is 0 to 1, and scales the pause to 50 to 100 %.
+ * Returns the exponential backoff with jitter, in milliseconds, after `failures` consecutive failures. The first
+ * failure is retried immediately, because lost connections are routine (proxy timeouts, restarts). `random` is in [0,
+ * 1] and scales the delay to between 50 and 100 %.
  */
 export function pauseMs(failures: number, retryAfterMs: number | null, random: number): number {
   const full =
     failures <= 1 ? 0 : computeBackoffMs(failures - 2, { initialMs: FIRST_PAUSE_MS, maxMs: LONGEST_PAUSE_MS })
   const own = applyJitter(full, random)
-  // No client returns earlier than requested, and not all return at the same time.
+  // Retry-After is a lower bound. The added jitter keeps clients from retrying at the same time.
   const asked = Math.min(retryAfterMs ?? 0, LONGEST_ASKED_MS) * (1 + random / 4)
   return Math.max(own, asked)
 }

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * HTTP/1.1 client for the API server: one connection per request, reused for the next one. It does not retry, except
- * once after a 401 if the token has changed: only the caller knows whether a retry makes sense.
+ * HTTP/1.1 client for the Kubernetes API server. Each request uses one keep-alive connection. The client does not
+ * retry, because only the caller knows whether a retry is safe. The exception is one retry after a 401 if the token has
+ * changed.
  *
- * CONNECT_MS detects a server that is gone, TCP keepalive a broken path within KEEPALIVE_MS plus 10 s, and `timeoutMs`
- * a server that does not answer.
+ * CONNECT_TIMEOUT_MS detects an unreachable server, TCP keepalive detects a broken path within KEEPALIVE_MS plus 10 s,
+ * and `timeoutMs` detects an unresponsive server.
  */
 import { type ClientRequest, Agent as HttpAgent, request as httpRequest, type IncomingMessage } from 'node:http'
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
@@ -16,29 +17,33 @@ import type { KubeConfig } from './config.ts'
 import { Credentials } from './credentials.ts'
 
 export type ClientOptions = Readonly<{
-  /** Identifies us to the operators of the API server: program/version. */
+  /** User-Agent header in the form component/version, which identifies this client to cluster operators. */
   userAgent: string
-  /** Maximum size of an answer that is not streamed. */
+  /** Maximum size in bytes of a non-streaming response. */
   maxAnswerBytes?: number
 }>
 
-/** Default time limit of a request. */
+/** Default timeout of an API request. */
 const TIMEOUT_MS = 10_000
 /**
- * Time limit for a new connection; a list or watch itself may take minutes. The next attempt may reach another server.
- * One that lost power remains among the endpoints of the Service `kubernetes` for up to 25 s.
+ * Timeout for establishing a connection, separate from the request timeout because a list or watch may take minutes.
+ * The next attempt may reach another API server: one that lost power stays in the endpoints of the `kubernetes` Service
+ * for up to 25 s.
  */
 const CONNECT_MS = 3000
-/** One object, or a short list. */
+/** Default size limit of a non-streaming response, which is one object or a short list. */
 const MAX_ANSWER_BYTES = 8 * 2 ** 20
-/** Maximum size of a refusal; the rest is not read. */
+/** Maximum size of an error response body. Anything beyond it is not read. */
 const MAX_REFUSAL_BYTES = 64 * 2 ** 10
-/** Idle time before the first probe. Node sends ten, one per second, before it gives up. */
+/** Idle time before the first TCP keepalive probe. Node.js sends ten probes, one per second, before it gives up. */
 const KEEPALIVE_MS = 15_000
-/** Close an idle connection after this time, before the server does so during one of our requests. */
+/** Time after which an idle connection is closed, so that the server does not close it in the middle of a request. */
 const UNUSED_MS = 30_000
 
-/** Reads the files of `config`, but connects only on the first request. Throws Fault that names an unusable file. */
+/**
+ * Creates a Kubernetes API client. Reads the credential files of `config` immediately but connects only on the first
+ * request. Throws an OperationalError that names the file if one is unusable.
+ */
 export function openClient(config: KubeConfig, options: ClientOptions): KubeApi {
   return new Client(config, options)
 }
@@ -85,7 +90,7 @@ class Client implements KubeApi {
     let response: IncomingMessage | null = null
     try {
       response = await this.#accepted(request, call)
-      response.socket.setTimeout(0) // the agent's timer for idle connections would start again with each chunk
+      response.socket.setTimeout(0) // Otherwise the agent's idle timer would be restarted for every chunk.
       request.onOpen?.()
       call.resume()
       for await (const chunk of response) {
@@ -107,14 +112,18 @@ class Client implements KubeApi {
     this.#agent.destroy()
   }
 
-  /** Returns a 2xx answer, and throws any other. */
+  /**
+   * Sends a request and returns the 2xx response, retrying once after a 401 if the token has changed. Throws KubeError
+   * for any other status.
+   */
   async #accepted(request: KubeRequest, call: Limit): Promise<IncomingMessage> {
     this.#credentials.refresh(performance.now())
     const { authorization } = this.#credentials
     const first = await this.#send(request, call)
     if (first.statusCode !== 401) return await accept(request, first)
     this.#credentials.reread(performance.now())
-    // Another request that was refused at the same time may already have read the new token.
+    // Compare with the token that was sent, because a concurrent request that also got a 401 may already have reloaded
+    // it.
     if (this.#credentials.authorization === authorization) return await accept(request, first)
     first.destroy()
     return await accept(request, await this.#send(request, call))
@@ -160,7 +169,10 @@ class Client implements KubeApi {
     }
   }
 
-  /** Watches continue on the connections of a replaced agent. */
+  /**
+   * Returns the HTTP agent, replacing it if the TLS credentials have changed. Running watches stay on the old agent's
+   * connections.
+   */
   #currentAgent(): HttpAgent {
     if (this.#agentEpoch !== this.#credentials.tlsEpoch) {
       this.#agentEpoch = this.#credentials.tlsEpoch
@@ -179,7 +191,7 @@ class Client implements KubeApi {
   #faultOf(request: KubeRequest, call: Limit, thrown: unknown): unknown {
     if (call.fault) return call.fault
     if (this.#closed) return abortedBy(request, 'the client is closed')
-    // These errors are bugs, either here or in the consumer of the stream.
+    // These errors indicate a bug, either here or in the consumer of the stream.
     if (thrown instanceof TypeError || thrown instanceof RangeError) return thrown
     if (isDistrust(thrown)) this.#credentials.reread(performance.now())
     return failureOf(request, this.#server.host, thrown)
@@ -190,12 +202,12 @@ class Client implements KubeApi {
   }
 }
 
-/** Ends a call that takes too long or was cancelled, and records the reason. */
+/** Aborts an API request when it times out or is cancelled, and records the reason. */
 class Limit {
   readonly #request: KubeRequest
   readonly #timeoutMs: number
   #timer: NodeJS.Timeout | null = null
-  /** Since when the server is silent. */
+  /** Monotonic time from which the timeout is measured: the start of the request or the last chunk. */
   #sinceMs = 0
   #sent: ClientRequest | null = null
   #fault: KubeFault | null = null
@@ -207,7 +219,7 @@ class Limit {
     this.resume()
   }
 
-  /** Why the call was ended here; null if it was not. */
+  /** The timeout or cancellation error that aborted the request, or null if it was not aborted. */
   get fault(): KubeFault | null {
     return this.#fault
   }
@@ -217,19 +229,21 @@ class Limit {
     if (this.#request.signal?.aborted) this.#onAbort()
   }
 
-  /** Also limits the time for a new connection. */
+  /** Aborts the request if the socket does not connect within CONNECT_TIMEOUT_MS. */
   connecting(socket: Socket): void {
     const late = setTimeout(() => this.#timeOut(`no connection within ${CONNECT_MS / 1000} s`), CONNECT_MS)
     const end = () => clearTimeout(late)
     socket.once('connect', end).once('close', end)
   }
 
-  /** No time passes while the consumer processes data. */
+  /** Suspends the timeout while the consumer processes a chunk. */
   pause(): void {
     this.#sinceMs = Number.POSITIVE_INFINITY
   }
 
-  /** The time starts again. A new timer for each chunk would cost more than to parse it. */
+  /**
+   * Restarts the timeout. The timer is reused because creating one per chunk would cost more than parsing the chunk.
+   */
   resume(): void {
     this.#sinceMs = performance.now()
     this.#timer ??= setTimeout(this.#look, this.#timeoutMs)

@@ -14,7 +14,7 @@ const directory = mkdtempSync(join(tmpdir(), 'metallb-kube-config-'))
 after(() => rmSync(directory, { recursive: true }))
 let count = 0
 
-/** Creates a directory with these files, and returns its path. */
+/** Creates a temporary directory with the given files and returns its path. */
 function place(files: Readonly<Record<string, string>>): string {
   const root = join(directory, `${count++}`)
   for (const [name, text] of Object.entries(files)) {
@@ -28,7 +28,7 @@ const ACCOUNT = 'var/run/secrets/kubernetes.io/serviceaccount'
 const POD = { [`${ACCOUNT}/token`]: 't1\n', [`${ACCOUNT}/ca.crt`]: 'CA', [`${ACCOUNT}/namespace`]: 'metallb-system\n' }
 const ENV = { KUBERNETES_SERVICE_HOST: '10.96.0.1', KUBERNETES_SERVICE_PORT: '443' }
 
-test('a Pod finds its API server, its token and its namespace', () => {
+test('loadInClusterConfig finds the API server, token, CA and namespace', () => {
   const root = place(POD)
   const config = inClusterConfig({ root, env: ENV })
   assert.equal(config.server.href, 'https://10.96.0.1/')
@@ -37,24 +37,24 @@ test('a Pod finds its API server, its token and its namespace', () => {
   assert.deepEqual(config.authority, { file: join(root, ACCOUNT, 'ca.crt') })
 })
 
-test('an IPv6 address of the API server is put in brackets', () => {
+test('loadInClusterConfig puts an IPv6 API server address in brackets', () => {
   const env = { KUBERNETES_SERVICE_HOST: 'fd00:96::1', KUBERNETES_SERVICE_PORT: '6443' }
   assert.equal(inClusterConfig({ root: place(POD), env }).server.href, 'https://[fd00:96::1]:6443/')
 })
 
 const NO_POD: [string, Record<string, string>, Record<string, string>, RegExp][] = [
-  ['no Pod', POD, {}, /KUBERNETES_SERVICE_HOST is not set, so this is no Pod.*name a kubeconfig/],
+  ['a process outside a Pod', POD, {}, /KUBERNETES_SERVICE_HOST is not set, so this is no Pod.*name a kubeconfig/],
   [
-    'no token',
+    'a missing token',
     { [`${ACCOUNT}/ca.crt`]: 'CA' },
     ENV,
     /cannot read .*token: it does not exist.*automountServiceAccountToken/,
   ],
   ['an empty token', { ...POD, [`${ACCOUNT}/token`]: '' }, ENV, /cannot read .*token: it is empty/],
-  ['a port that is none', POD, { ...ENV, KUBERNETES_SERVICE_PORT: 'tcp://x' }, /is no address of an API server/],
+  ['an invalid port', POD, { ...ENV, KUBERNETES_SERVICE_PORT: 'tcp://x' }, /is no address of an API server/],
 ]
 for (const [name, files, env, message] of NO_POD) {
-  test(`one clear sentence for ${name}`, () => {
+  test(`loadInClusterConfig throws a descriptive error for ${name}`, () => {
     assert.throws(() => inClusterConfig({ root: place(files), env }), { name: 'Fault', message })
   })
 }
@@ -77,7 +77,7 @@ async function read(value: unknown) {
   return { root, config: await readKubeconfig(join(root, 'config')) }
 }
 
-test('a kubeconfig in YAML', async () => {
+test('readKubeconfig loads the current context of a YAML kubeconfig', async () => {
   const { root, config } = await read(`
 apiVersion: v1
 kind: Config
@@ -103,7 +103,7 @@ users:
   })
 })
 
-test('a kubeconfig in JSON, with a token', async () => {
+test('readKubeconfig loads a JSON kubeconfig with a token', async () => {
   const { root, config } = await read(kubeconfig({ token: 'x' }))
   assert.deepEqual(
     [config.token, config.namespace, config.authority],
@@ -111,13 +111,13 @@ test('a kubeconfig in JSON, with a token', async () => {
   )
 })
 
-test('a token file goes before a token, as with kubectl, and any certificate will do where that is asked for', async () => {
+test('readKubeconfig prefers tokenFile to token, like kubectl, and honors insecure-skip-tls-verify', async () => {
   const cluster = { server: 'https://192.0.2.1', 'insecure-skip-tls-verify': true }
   const { root, config } = await read(kubeconfig({ token: 'x', tokenFile: 't' }, cluster))
   assert.deepEqual([config.token, config.insecure, config.authority], [{ file: join(root, 't') }, true, null])
 })
 
-test('of several files, by colons, the first that has an entry counts, each with its own paths; one may be missing', async () => {
+test('readKubeconfig merges colon-separated files: the first entry wins, paths are relative to their file, missing files are skipped', async () => {
   const { 'current-context': _, ...mine } = kubeconfig({ tokenFile: 'mine' })
   const theirs = { ...kubeconfig({ token: 'theirs' }, { server: 'https://192.0.2.2' }), 'current-context': 'there' }
   const there = { name: 'there', context: { cluster: 'd', user: 'u' } }
@@ -131,11 +131,11 @@ test('of several files, by colons, the first that has an entry counts, each with
 })
 
 const TOKENS: [string, object, Readonly<Record<string, string>>][] = [
-  ['in a kubeconfig', { token: 'x\n' }, {}],
-  ['in a file that it names', { tokenFile: 't' }, { t: 'x\r\n' }],
+  ['given inline in a kubeconfig', { token: 'x\n' }, {}],
+  ['read from tokenFile', { tokenFile: 't' }, { t: 'x\r\n' }],
 ]
 for (const [name, user, files] of TOKENS) {
-  test(`the newline at the end of a token ${name} is no part of it`, async () => {
+  test(`Credentials strips the trailing newline from a token ${name}`, async () => {
     const root = place({ ...files, config: JSON.stringify(kubeconfig(user, WITHOUT_AUTHORITY)) })
     const credentials = new Credentials(await readKubeconfig(join(root, 'config')), 0)
     assert.equal(credentials.authorization, 'Bearer x')
@@ -143,49 +143,49 @@ for (const [name, user, files] of TOKENS) {
 }
 
 const REFUSED: [string, unknown, RegExp][] = [
-  ['text that is no YAML', 'a: [', /config: .*; expected a kubeconfig in YAML or JSON/],
-  ['text that is no JSON', '{"a"', /config: .*; expected a kubeconfig in YAML or JSON/],
-  ['another file', 'hello', /expected a kubeconfig: a map/],
-  ['no current context', { contexts: [] }, /no current-context; choose one by `kubectl config use-context`/],
-  ['a context that is not there', { 'current-context': 'x' }, /contexts has no entry "x" with a context/],
-  ['a cluster that is not there', { ...kubeconfig({}), clusters: null }, /clusters has no entry "c"/],
+  ['invalid YAML', 'a: [', /config: .*; expected a kubeconfig in YAML or JSON/],
+  ['invalid JSON', '{"a"', /config: .*; expected a kubeconfig in YAML or JSON/],
+  ['content that is not a map', 'hello', /expected a kubeconfig: a map/],
+  ['no current-context', { contexts: [] }, /no current-context; choose one by `kubectl config use-context`/],
+  ['an undefined context', { 'current-context': 'x' }, /contexts has no entry "x" with a context/],
+  ['an undefined cluster', { ...kubeconfig({}), clusters: null }, /clusters has no entry "c"/],
   ['no server', kubeconfig({}, {}), /server of the cluster: "" is no address of an API server/],
-  ['a number for a server', kubeconfig({}, { server: 7 }), /server of the cluster is no text/],
+  ['a numeric server', kubeconfig({}, { server: 7 }), /server of the cluster is no text/],
   [
-    'a login program',
+    'an exec credential plugin',
     kubeconfig({ exec: { command: 'aws' } }),
     /logs in by exec, which starts a program, and a daemon does not/,
   ],
   ['an auth provider', kubeconfig({ 'auth-provider': { name: 'gcp' } }), /logs in by auth-provider/],
-  ['a password', kubeconfig({ username: 'me', password: 'x' }), /takes? none since Kubernetes 1\.19/],
-  ['a certificate without its key', kubeconfig({ 'client-certificate': 'a' }), /has no client-key/],
-  ['a proxy', kubeconfig({}, { ...CLUSTER, 'proxy-url': 'http://p' }), /proxy-url, which is not supported/],
+  ['basic authentication', kubeconfig({ username: 'me', password: 'x' }), /takes? none since Kubernetes 1\.19/],
+  ['a client certificate without a key', kubeconfig({ 'client-certificate': 'a' }), /has no client-key/],
+  ['a proxy-url', kubeconfig({}, { ...CLUSTER, 'proxy-url': 'http://p' }), /proxy-url, which is not supported/],
 ]
 for (const [name, value, message] of REFUSED) {
-  test(`a kubeconfig with ${name} is refused`, async () => {
+  test(`readKubeconfig rejects a kubeconfig with ${name}`, async () => {
     await assert.rejects(read(value), (thrown) => thrown instanceof Fault && message.test(thrown.message))
   })
 }
 
 const WHOLE = { server: 'https://192.0.2.1', 'certificate-authority-data': base64('PEM') }
-/** Name, the text, and a part of the message; null: it can be used. */
+/** Each case is [name, kubeconfig, pattern of the expected error or null if it is valid]. */
 const IN_A_SECRET: readonly (readonly [string, unknown, RegExp | null])[] = [
-  ['all that it needs', kubeconfig({ token: 'hidden' }, WHOLE), null],
-  ['the same in YAML', 'current-context: a # hidden', /^Secret b: contexts has no entry "a"/],
-  ['a file with the authority', kubeconfig({ token: 'hidden' }), /^Secret b: it names files, which are not here/],
-  ['a file with the token', kubeconfig({ tokenFile: '/var/run/secrets/token' }, WHOLE), /it names files/],
+  ['inline credentials', kubeconfig({ token: 'hidden' }, WHOLE), null],
+  ['YAML that lacks the current context', 'current-context: a # hidden', /^Secret b: contexts has no entry "a"/],
+  ['a CA file reference', kubeconfig({ token: 'hidden' }), /^Secret b: it names files, which are not here/],
+  ['a token file reference', kubeconfig({ tokenFile: '/var/run/secrets/token' }, WHOLE), /it names files/],
   [
-    'a file with the key',
+    'a key file reference',
     kubeconfig({ 'client-certificate-data': 'aA==', 'client-key': 'k' }, WHOLE),
     /it names files/,
   ],
-  ['a login program', kubeconfig({ exec: { command: 'hidden' } }, WHOLE), /logs in by exec/],
-  ['half of it', '{"token": "hidden', /^Secret b: this is no kubeconfig/],
-  ['half of it in YAML', 'token: [hidden', /^Secret b: this is no kubeconfig/],
+  ['an exec credential plugin', kubeconfig({ exec: { command: 'hidden' } }, WHOLE), /logs in by exec/],
+  ['truncated JSON', '{"token": "hidden', /^Secret b: this is no kubeconfig/],
+  ['truncated YAML', 'token: [hidden', /^Secret b: this is no kubeconfig/],
   ['nothing', '', /^Secret b: this is no kubeconfig/],
 ]
 for (const [name, value, message] of IN_A_SECRET) {
-  test(`a kubeconfig in a Secret with ${name}`, async () => {
+  test(`parseKubeconfig accepts only a self-contained kubeconfig and keeps secrets out of errors: ${name}`, async () => {
     const parsed = parseKubeconfig(typeof value === 'string' ? value : JSON.stringify(value), 'Secret b')
     if (!message) return assert.deepEqual((await parsed).token, { text: 'hidden' })
     const isSo = (thrown: unknown) => thrown instanceof Fault && message.test(thrown.message)
@@ -193,13 +193,13 @@ for (const [name, value, message] of IN_A_SECRET) {
   })
 }
 
-test('a kubeconfig that is not there', async () => {
+test('readKubeconfig reports a missing file', async () => {
   await assert.rejects(readKubeconfig('/nowhere/config'), {
     message: /cannot read .*it does not exist; expected a kubeconfig/,
   })
 })
 
-test('token and authority are read again after a minute, or when they are asked for', () => {
+test('Credentials reloads the token and CA after one minute or on demand', () => {
   const root = place(POD)
   const credentials = new Credentials(inClusterConfig({ root, env: ENV }), 0)
   const write = (name: string, text: string) => writeFileSync(join(root, ACCOUNT, name), text)
@@ -208,19 +208,19 @@ test('token and authority are read again after a minute, or when they are asked 
   const { secureContext } = credentials.tls()
   credentials.refresh(59_999)
   assert.deepEqual([credentials.authorization, credentials.tlsEpoch], ['Bearer t1', 0])
-  assert.equal(credentials.tls().secureContext, secureContext, 'all connections share one')
+  assert.equal(credentials.tls().secureContext, secureContext, 'all connections share one TLS context')
   credentials.refresh(60_000)
   assert.deepEqual([credentials.authorization, credentials.tlsEpoch], ['Bearer t2', 1])
-  assert.notEqual(credentials.tls().secureContext, secureContext, 'the old one trusts the old authority')
-  assert.equal(credentials.reread(60_001), false, 'it is the same token')
+  assert.notEqual(credentials.tls().secureContext, secureContext, 'a new CA needs a new TLS context')
+  assert.equal(credentials.reread(60_001), false, 'the token is unchanged')
   write('token', 't3')
   assert.equal(credentials.reread(60_002), true)
   write('token', '')
-  assert.equal(credentials.reread(60_003), false, 'a token that is just being written is none')
+  assert.equal(credentials.reread(60_003), false, 'an empty token file is ignored during rotation')
   assert.equal(credentials.authorization, 'Bearer t3')
 })
 
-test('a client certificate that was replaced is used once its key has come, too', async () => {
+test('Credentials uses a rotated client certificate only once the matching key is present', async () => {
   const name = { commonName: 'speaker', dnsNames: [] }
   const pairs = [1, 2].map(() => makeCertificate(name, { notBeforeMs: Date.now(), notAfterMs: Date.now() + 60_000 }))
   const [old, fresh] = [await pairs[0], await pairs[1]]
@@ -237,7 +237,7 @@ test('a client certificate that was replaced is used once its key has come, too'
   const { secureContext } = credentials.tls()
   write({ cert: fresh.cert, key: old.key })
   credentials.reread(1)
-  assert.equal(credentials.tls().secureContext, secureContext, 'the old pair still works')
+  assert.equal(credentials.tls().secureContext, secureContext, 'the old key pair stays in use')
   assert.equal(credentials.tlsEpoch, 0)
   write(fresh)
   credentials.reread(2)

@@ -1,36 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The API server's address and our credentials, from a Pod's environment or a kubeconfig (kubeconfig.ts). */
+/**
+ * Client configuration: the API server's address and the credentials, from the in-cluster environment or a kubeconfig
+ * (see kubeconfig.ts).
+ */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { errnoOf, Fault, reasonOf } from '../lib/fault.ts'
 
-/** `noCluster`: there is neither a Pod around us nor a kubeconfig. */
+/**
+ * Error codes of loading the client configuration. `noCluster` means that the process is not in a Pod and no kubeconfig
+ * was given.
+ */
 export type KubeConfigFault = Readonly<{ code: 'badKubeConfig' | 'noCluster' }>
 
-/** A text, or a file whose content may change. */
+/** A credential given either as inline text or as the path of a file whose content may change. */
 export type Material = Readonly<{ text: string }> | Readonly<{ file: string }>
 
 export type KubeConfig = Readonly<{
-  /** https, or http for a server without authentication. */
+  /** URL of the API server: https, or http for a server without authentication. */
   server: URL
-  /** PEM of the authorities for the server's certificate; null: those of the system. */
+  /** CA bundle in PEM for verifying the server certificate, or null to use the system roots. */
   authority: Material | null
-  /** Accept any certificate, if the kubeconfig says so. */
+  /** Whether to skip verification of the server certificate (insecure-skip-tls-verify in a kubeconfig). */
   insecure: boolean
-  /** Expected name in the server's certificate; null: the host of `server`. */
+  /** Name expected in the server certificate, or null to use the host of `server`. */
   serverName: string | null
   token: Material | null
-  /** PEM. */
+  /** Client certificate and key in PEM. */
   certificate: Readonly<{ certificate: Material; key: Material }> | null
-  /** Our own namespace, or the default of the kubeconfig. */
+  /** Namespace of this Pod, or the default namespace of the kubeconfig context. */
   namespace: string
 }>
 
 const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'
 
 /**
- * Returns the configuration of a Pod. Tests replace the file system and the environment by `root` and `env`. Throws
- * Fault outside a Pod.
+ * Loads the client configuration from the Pod's service account and environment. Tests override `root` and `env`.
+ * Throws OperationalError outside a Pod.
  */
 export function inClusterConfig({ root = '/', env = process.env }: InClusterPlace = {}): KubeConfig {
   const host = env['KUBERNETES_SERVICE_HOST'] ?? ''
@@ -61,7 +67,10 @@ export function inClusterConfig({ root = '/', env = process.env }: InClusterPlac
 
 type InClusterPlace = Readonly<{ root?: string; env?: Readonly<Record<string, string | undefined>> }>
 
-/** Returns the text; a file is read again. Throws Fault, whose message describes the expected content as `what`. */
+/**
+ * Returns the inline text or the current content of the file. Throws OperationalError if the file is unreadable or
+ * empty; `what` describes the expected content in the message.
+ */
 export function readMaterial(material: Material, what: string): string {
   if ('text' in material) return material.text
   try {
@@ -73,7 +82,10 @@ export function readMaterial(material: Material, what: string): string {
   }
 }
 
-/** Parses the URL of an API server. Throws Fault, whose message names the place as `where`. */
+/**
+ * Parses the http or https URL of an API server. Throws OperationalError; `where` names the origin of the value in the
+ * message.
+ */
 export function serverUrl(text: string, where: string): URL {
   const url = URL.parse(text)
   if (!url || !['http:', 'https:'].includes(url.protocol)) {
@@ -82,7 +94,7 @@ export function serverUrl(text: string, where: string): URL {
   return url
 }
 
-/** Returns a Fault about the configuration. */
+/** Creates an OperationalError with code `badKubeConfig` for an invalid client configuration. */
 export function bad(message: string, cause?: unknown): Fault<KubeConfigFault> {
   return new Fault({ code: 'badKubeConfig' }, message, cause)
 }

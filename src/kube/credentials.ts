@@ -1,10 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Credentials, which may be replaced while we run. Their files are read again periodically, not for each request. */
+/**
+ * Client credentials that may be rotated at run time. Their files are reloaded periodically rather than for each
+ * request.
+ */
 import { createSecureContext, type SecureContext } from 'node:tls'
 import { Fault, reasonOf } from '../lib/fault.ts'
 import { bad, type KubeConfig, type Material, readMaterial } from './config.ts'
 
-/** Tokens are valid for about an hour and are replaced well before they expire. */
+/**
+ * Interval at which credential files are reloaded. Tokens are valid for about an hour and are rotated well before they
+ * expire.
+ */
 const REREAD_MS = 60_000
 
 /** Options for tls.connect. */
@@ -16,7 +22,10 @@ export type TlsMaterial = Readonly<{
 
 type Read = (material: Material, what: string) => string
 
-/** The last content of a Material. It stays in use while its file cannot be read, as during a rotation. */
+/**
+ * Caches the last successfully read content of a credential. It stays in use while the file is unreadable, for example
+ * during a rotation.
+ */
 class Cached {
   readonly #material: Material
   readonly #what: string
@@ -34,7 +43,7 @@ class Cached {
     return this.#text
   }
 
-  /** Reads it again; returns whether it has changed. */
+  /** Reloads the credential and reports whether it has changed. */
   reread(): boolean {
     const before = this.#text
     try {
@@ -47,7 +56,10 @@ class Cached {
   }
 }
 
-/** A text that is invalid in a header is refused here, because it would crash the process when it is sent. */
+/**
+ * Reads a bearer token. Rejects characters that are invalid in an HTTP header, because sending them would crash the
+ * process.
+ */
 function readToken(material: Material, what: string): string {
   const text = readMaterial(material, what).trim()
   if (/^[!-~]+$/.test(text)) return text
@@ -55,21 +67,22 @@ function readToken(material: Material, what: string): string {
   throw bad(`cannot read ${where}: it holds more than one line or what is no text; expected ${what}`)
 }
 
+/** Holds the bearer token and TLS credentials of the API client, and reloads them when their files are rotated. */
 export class Credentials {
   readonly #config: KubeConfig
   readonly #token: Cached | null
   readonly #tls: Readonly<Record<'ca' | 'cert' | 'key', Cached | null>>
   #readAtMs: number
   /**
-   * One context for all connections. Otherwise, tls.connect creates one for each attempt, parses the authorities again,
-   * and keeps it until garbage collection: 11 MB while an API server is unavailable.
+   * TLS context shared by all connections. Without it, tls.connect creates one per attempt, parses the CA bundle again
+   * and retains it until garbage collection, which cost 11 MB while the API server was unavailable.
    */
   #context: SecureContext
   #tlsEpoch = 0
-  /** Whether files have changed but do not match each other yet. */
+  /** Whether the TLS files have changed but do not match each other yet. */
   #halfway = false
 
-  /** Reads all files. Throws Fault that names an unusable one. */
+  /** Reads all credential files. Throws an OperationalError that names the file if one is unusable. */
   constructor(config: KubeConfig, nowMs: number) {
     const { authority, certificate, token } = config
     this.#config = config
@@ -87,12 +100,12 @@ export class Credentials {
     }
   }
 
-  /** Reads the files again if REREAD_MS have passed. */
+  /** Reloads the credential files if RELOAD_INTERVAL_MS has elapsed. */
   refresh(nowMs: number): void {
     if (nowMs - this.#readAtMs >= REREAD_MS) this.reread(nowMs)
   }
 
-  /** Reads the files again now; returns whether the token has changed. */
+  /** Reloads the credential files immediately and reports whether the token has changed. */
   reread(nowMs: number): boolean {
     this.#readAtMs = nowMs
     const changed = Object.values(this.#tls).filter((cached) => cached?.reread())
@@ -100,12 +113,12 @@ export class Credentials {
     return this.#token?.reread() ?? false
   }
 
-  /** Value of the header Authorization; null without a token. */
+  /** Value of the Authorization header, or null if there is no token. */
   get authorization(): string | null {
     return this.#token ? `Bearer ${this.#token.text}` : null
   }
 
-  /** Increases whenever `tls()` changes. */
+  /** Counter that increases whenever the result of `getTlsOptions()` changes. */
   get tlsEpoch(): number {
     return this.#tlsEpoch
   }
@@ -119,7 +132,7 @@ export class Credentials {
     }
   }
 
-  /** If a new certificate arrives before its key, the old pair stays in use. */
+  /** Rebuilds the TLS context. If a new certificate arrives before its key, the old key pair stays in use. */
   #renew(): void {
     try {
       this.#context = this.#makeContext()

@@ -24,7 +24,7 @@ function rig() {
 
 const field = (value: unknown, key: string): unknown => Reflect.get(Object(value), key)
 
-test('an Event as kubectl describe shows it', async () => {
+test('EventRecorder creates a core/v1 Event with the fields that kubectl describe shows', async () => {
   const { api, recorder } = rig()
   await recorder.write(event)
   const [request] = api.requests
@@ -47,7 +47,7 @@ test('an Event as kubectl describe shows it', async () => {
   })
 })
 
-test('an Event about a BGPPeer names the version that users write', async () => {
+test('EventRecorder refers to a BGPPeer by apiVersion metallb.io/v1beta2', async () => {
   const { api, recorder } = rig()
   const peer = { kind: 'BGPPeer', namespace: 'metallb-system', name: 'tor' }
   await recorder.write({ object: peer, type: 'Normal', reason: 'BGPSessionUp', message: 'up' })
@@ -56,14 +56,14 @@ test('an Event about a BGPPeer names the version that users write', async () => 
   assert.deepEqual(field(request.body, 'involvedObject'), { apiVersion: 'metallb.io/v1beta2', ...peer })
 })
 
-test('what is said again is counted in the Event that is there', async () => {
+test('EventRecorder increments the count of the existing Event for a repeated message', async () => {
   const { api, recorder, sent } = rig()
   for (let times = 0; times < 3; times++) await recorder.write(event)
   assert.equal(sent(), 'POST PATCH PATCH')
   assert.deepEqual(api.requests.at(-1)?.body, { count: 3, lastTimestamp: '2026-01-01T00:00:00Z' })
 })
 
-test('another message, another object or another life of it is another Event', async () => {
+test('EventRecorder creates a new Event for a different message, object or object UID', async () => {
   const { recorder, sent } = rig()
   await recorder.write(event)
   await recorder.write({ ...event, message: 'still no room' })
@@ -72,7 +72,7 @@ test('another message, another object or another life of it is another Event', a
   assert.equal(sent(), 'POST POST POST POST')
 })
 
-test('an Event that is gone meanwhile is made anew', async () => {
+test('EventRecorder recreates an Event that has expired', async () => {
   const { api, recorder, sent } = rig()
   await recorder.write(event)
   api.answers.push(refused('notFound'))
@@ -81,7 +81,7 @@ test('an Event that is gone meanwhile is made anew', async () => {
   assert.equal(field(api.requests.at(-1)?.body, 'count'), 1)
 })
 
-test('25 at once about one object, then one every five minutes; others are not held up', async () => {
+test('EventRecorder allows a burst of 25 Events per object, then one every five minutes', async () => {
   const { api, recorder, time } = rig()
   for (let times = 0; times < 40; times++) await recorder.write({ ...event, message: `m${times}` })
   assert.equal(api.requests.length, 25)
@@ -92,7 +92,7 @@ test('25 at once about one object, then one every five minutes; others are not h
   assert.equal(api.requests.length, 27)
 })
 
-test('what nobody will ever take is dropped; what may come later is thrown, and costs no allowance', async () => {
+test('EventRecorder drops an Event on a permanent error, and throws a transient error without consuming a token', async () => {
   const { api, recorder, sent } = rig()
   api.answers.push(refused('forbidden'), ...Array.from({ length: 30 }, () => refused('unavailable')))
   await recorder.write(event)
@@ -101,7 +101,7 @@ test('what nobody will ever take is dropped; what may come later is thrown, and 
   assert.equal(sent().split(' ').length, 32)
 })
 
-test('long names and messages are cut to what the API server takes', async () => {
+test("EventRecorder truncates long names and messages to the API server's limits", async () => {
   const { api, recorder } = rig()
   const name = `${'a'.repeat(199)}-${'b'.repeat(53)}`
   await recorder.write({ ...event, object: { ...object, name }, message: 'ü'.repeat(600) })
@@ -111,7 +111,7 @@ test('long names and messages are cut to what the API server takes', async () =>
   assert.ok(Buffer.byteLength(message) <= 1024 && message.endsWith('ü…'), message)
 })
 
-test('memory is bounded: of a thousand and more Events the oldest is forgotten', async () => {
+test('EventRecorder evicts the oldest entry when more than 1,000 Events are cached', async () => {
   const { recorder, sent } = rig()
   for (let index = 0; index <= 1000; index++) {
     await recorder.write({ ...event, object: { ...object, name: `s${index}` } })

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes core/v1 Events, which `kubectl describe` shows. A repeated message increases the count of the existing Event,
- * and too frequent ones are dropped. Needs the rights `create` and `patch`, like MetalLB.
+ * Event recorder: writes the core/v1 Events that `kubectl describe` shows. A repeated message increments the count of
+ * the existing Event, and a per-object token bucket rate limits Events. Requires the RBAC verbs `create` and `patch`,
+ * as in MetalLB.
  */
 import { randomBytes } from 'node:crypto'
 import type { Clock } from '../lib/clock.ts'
@@ -11,17 +12,17 @@ import { remember } from '../lib/remember.ts'
 import { hasCode, type KubeRequest, MERGE_PATCH } from './api.ts'
 import { EVENTS, pathOf } from './resource.ts'
 
-/** Number of Events that are remembered. A repetition of a forgotten one creates a new Event. */
+/** Maximum number of Events cached for deduplication. Repeating an evicted Event creates a new one. */
 const REMEMBERED = 1000
-/** Number of objects whose rate is remembered. A forgotten one starts with a full allowance. */
+/** Maximum number of objects for which the Event rate limit is tracked. An evicted object starts with a full bucket. */
 const WATCHED = 1000
-/** Number of Events at once about one object, and the time until one more is allowed. Both are client-go's values. */
+/** Burst size and refill interval of the per-object token bucket for Events. Both match client-go. */
 const BURST = 25
 const REFILL_MS = 300_000
-/** The API server accepts at most 1,024 bytes. */
+/** Maximum size of an Event message that the API server accepts. */
 const MAX_MESSAGE_BYTES = 1024
 const MAX_REASON_LENGTH = 128
-/** Leaves room for the suffix within the 253 characters of a name. */
+/** Maximum length of the object name within an Event name, so that the suffix fits into the 253-character limit. */
 const MAX_NAME_LENGTH = 200
 const SUFFIX_BYTES = 8
 
@@ -36,17 +37,17 @@ const API_VERSIONS: Readonly<Record<string, string>> = {
 
 export type RecorderOptions = Readonly<{
   clock: Clock
-  /** `metallb-controller` or `metallb-speaker`. */
+  /** Reporting component: `metallb-controller` or `metallb-speaker`. */
   component: string
-  /** Name of the reporting node; '' if unknown. */
+  /** Name of the reporting node, or '' if unknown. */
   host: string
-  /** Throws KubeFault. */
+  /** Sends an API request. Throws KubeError. */
   send(request: KubeRequest): Promise<unknown>
 }>
 
 type Told = Readonly<{ name: string; namespace: string; count: number }>
 
-/** Writes Events about objects. */
+/** Writes Kubernetes Events with deduplication and a per-object rate limit. */
 export class EventRecorder {
   readonly #options: RecorderOptions
   readonly #told = new Map<string, Told>()
@@ -56,7 +57,7 @@ export class EventRecorder {
     this.#options = options
   }
 
-  /** Throws KubeFault if a retry may help. */
+  /** Records an Event unless the object's rate limit is exceeded. Throws KubeError only for retriable errors. */
   async write(event: EventWrite): Promise<void> {
     const left = this.#allowanceOf(event)
     if (left < 1) return
@@ -66,13 +67,16 @@ export class EventRecorder {
       if (!known || !(await this.#repeat(key, known))) await this.#create(key, event)
       this.#spend(event, left)
     } catch (thrown) {
-      // A retry would be refused, too.
+      // These errors are permanent, so the Event is dropped.
       if (hasCode(thrown, 'invalid', 'forbidden', 'notFound', 'conflict', 'alreadyExists')) return
       throw thrown
     }
   }
 
-  /** Returns false if the Event no longer exists (they live for an hour). */
+  /**
+   * Increments the count of an existing Event. Returns false if the Event no longer exists (Events expire after an
+   * hour).
+   */
   async #repeat(key: string, { name, namespace, count }: Told): Promise<boolean> {
     const told = { name, namespace, count: count + 1 }
     const body = { count: told.count, lastTimestamp: this.#now() }
@@ -120,7 +124,7 @@ export class EventRecorder {
     remember(this.#told, { key, value: { name, namespace, count: 1 }, most: REMEMBERED })
   }
 
-  /** Number of Events about this object that are allowed now. */
+  /** Returns the number of Events that the rate limit currently allows for the event's object. */
   #allowanceOf({ object }: EventWrite): number {
     const before = this.#allowances.get(keyOfRef(object))
     return countTokens(before, { burst: BURST, refillMs: REFILL_MS }, this.#options.clock.monotonicMs())
@@ -140,7 +144,7 @@ function fingerprint({ object, uid = '', type, reason, message }: EventWrite): s
   return JSON.stringify([object.kind, object.namespace, object.name, uid, type, reason, message])
 }
 
-/** The name of the object with a unique suffix. */
+/** Returns a unique Event name: the name of the involved object plus a random suffix. */
 function nameFor({ object }: EventWrite): string {
   const name = object.name.slice(0, MAX_NAME_LENGTH).replace(/[^a-z0-9]+$/, '')
   return `${name}.${randomBytes(SUFFIX_BYTES).toString('hex')}`

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Follows one resource: a list, then watches, each from where the previous one ended.
+ * Reflector, as in client-go: lists one resource, then watches it, resuming each watch from the last resourceVersion.
  *
- *   list ──ok──► watch ──ended by the server──► watch   at once
- *     ▲            │──connection lost─────────► watch   at once; after a pause if it happens again
- *     │            │──410, "too old"──────────► list
- *     │            └──etcd was restored───────► list
- *     └── failed: retry after a growing pause; Retry-After counts
+ *   list ──ok──► watch ──closed by the server──► watch   immediately
+ *     ▲            │──connection lost──────────► watch   immediately; with backoff if repeated
+ *     │            │──410 Gone─────────────────► list
+ *     │            └──etcd was restored────────► list
+ *     └── failed: retry with exponential backoff, honoring Retry-After
  */
 import { type Clock, sleep, type Timer } from '../lib/clock.ts'
 import { Fault } from '../lib/fault.ts'
@@ -23,20 +23,26 @@ import { pathOf, type Resource } from './resource.ts'
 import type { Slices } from './slices.ts'
 import { Watch, type WatchEvent } from './watch.ts'
 
-/** A resource that a source follows. */
+/** A resource that an informer lists and watches, with its selectors and cache options. */
 export type WatchedResource = Readonly<{
   resource: Resource
-  /** Default: all namespaces. */
+  /** Namespace to watch. Defaults to all namespaces. */
   namespace?: string
   labelSelector?: string
   fieldSelector?: string
-  /** A missing CRD or right is reported, but does not delay the start. `ifUndefined`: only a missing CRD does not. */
+  /**
+   * If true, a missing CRD or RBAC permission is logged but does not block startup. With `ifUndefined`, only a missing
+   * CRD is tolerated.
+   */
   optional?: boolean | 'ifUndefined'
-  /** How many objects are kept. Others are ignored. Default: all. */
+  /** Maximum number of objects to cache; further objects are ignored. Defaults to no limit. */
   most?: number
-  /** Returns what is kept of an object, and null for one that is ignored. */
+  /** Returns the form of an object to cache, or null to ignore the object. */
   keep?(object: KubeObject): KubeObject | null
-  /** Whether this change may be delivered a second late (backlog.ts). `isKnown`: the source has delivered that object. */
+  /**
+   * Reports whether an event may be batched and delivered up to a second late (see EventBatcher). `isKnown` reports
+   * whether the informers have delivered a given object.
+   */
   canWait?(event: WatchEvent, isKnown: (object: ObjectRef) => boolean): boolean
 }>
 
@@ -50,57 +56,64 @@ export type FollowerOptions = Readonly<{
   log: Log
   clock: Clock
   random(): number
-  /** Resolves when the first list may be delivered; watching begins after that. */
+  /** Resolves when the initial list may be delivered. The watch starts afterwards. */
   told: Promise<void>
   onEvents(events: readonly ObjectEvent[]): void
-  /** A list or watch works. */
+  /** Called when a list or watch succeeds. */
   onUp(): void
-  /** It has failed at least twice since it last worked. */
+  /** Called when listing or watching has failed at least twice since the last success. */
   onDown(reason: string): void
 }>
 
-/** A watch that lasted this long ends the row of failures. */
+/** Minimum duration of a watch after which the backoff is reset. */
 const STEADY_MS = 5000
 /**
- * Selects no object. Kubernetes 1.31 and later answer such a list from the cache that feeds the watches, as soon as this
- * cache is as new as etcd. So a watch that begins afterwards gets everything that was written before.
+ * List query that matches no object. Kubernetes 1.31 and later serve such a list from the watch cache once that cache
+ * has caught up with etcd, so a watch started afterwards receives every earlier write.
  */
 const NOTHING = { fieldSelector: 'metadata.name=-' }
-/** A new watch immediately sends what was missed. After this much silence, nothing is left to send. */
+/** Idle time after which a new watch is considered caught up. The server sends missed events immediately. */
 const SILENCE_MS = 100
-/** Refusals in a row before a report: a restarted API server refuses for 1 to 2 s until it has read the roles. */
+/**
+ * Number of consecutive 401, 403 or 404 responses that are tolerated before logging. A restarted API server denies
+ * requests for 1 to 2 s until it has loaded the RBAC roles.
+ */
 const PASSING_REFUSALS = 4
-/** Refusals that an early retry does not solve, and what to do about them. */
+/** Hints for the API errors that an immediate retry does not resolve. */
 const REFUSED: Readonly<Partial<Record<KubeFaultCode, string>>> = {
   unauthorized: 'the API server does not know our credentials',
   forbidden: 'our service account lacks a right; check the ClusterRole and Role that it is bound to',
   notFound: 'the API server does not know this resource; apply the CRDs',
 }
 
+/** Keeps an object store in sync with one Kubernetes resource by list and watch, and emits the changes as events. */
 export class Follower {
   readonly #options: FollowerOptions
   readonly #path: string
   readonly #stop = new AbortController()
-  /** Ends the current watch or pause. */
+  /** Aborts the current watch or backoff. */
   #interrupt = new AbortController()
   #filter: ((object: unknown) => boolean) | null = null
-  /** Version to watch from; null: list first. */
+  /** The resourceVersion to watch from, or null if a list is needed first. */
   #position: string | null = null
-  /** Newest version that a list or watch has delivered. */
+  /** Latest resourceVersion delivered by a list or watch. */
   #reached = ''
-  /** Version of the API server when it was last asked. */
+  /** The API server's resourceVersion at the last rollback check. */
   #newest = ''
-  /** Failures in a row. A list does not end the row if no watch can continue from it. */
+  /** Number of consecutive failures. Only a stable watch resets it, not a successful list. */
   #failures = 0
   #failuresSinceUp = 0
   #refused: KubeFaultCode | null = null
-  /** Number of refusals of that kind in a row. */
+  /** Number of consecutive denials with the same error code. */
   #refusals = 0
   #isRefusalSaid = false
   #awaitsApi = false
-  /** The last failure was a missing answer. */
+  /** Whether the last failure was a timeout or an unavailable server. */
   #wasAway = false
-  /** The server did not answer or was silent, and may have been restored to an earlier version since. */
+  /**
+   * Whether the server was unavailable or sent nothing, so that etcd may have been restored to an earlier
+   * resourceVersion since.
+   */
   #isDoubtful = false
   #hasBookmarks = false
   readonly #first = Promise.withResolvers<void>()
@@ -113,12 +126,15 @@ export class Follower {
     this.#path = pathOf(resource, namespace === undefined ? {} : { namespace })
   }
 
-  /** Resolves when the first list was passed to `onEvents`, or will not come for now. */
+  /**
+   * Resolves when the initial list has been passed to `onEvents`, or when the reflector has stopped or an optional
+   * resource is inaccessible.
+   */
   get ready(): Promise<void> {
     return this.#first.promise
   }
 
-  /** Follows until `stop`. A rejection is a bug. */
+  /** Lists and watches until `stop` is called. A rejected promise indicates a bug. */
   async run(): Promise<void> {
     while (!this.#stop.signal.aborted) {
       try {
@@ -133,8 +149,8 @@ export class Follower {
   }
 
   /**
-   * Reads everything after the last event over a new connection, because the current one may be dead. Resolves when all
-   * events were delivered, or when the resource is refused. Unchanged objects cost nothing.
+   * Catches up with the API server over a new connection, because the current one may be dead. Resolves when all missed
+   * events have been delivered, or when an optional resource is inaccessible. Unchanged objects are not transferred.
    */
   refresh(): Promise<void> {
     if (this.#stop.signal.aborted) return Promise.resolve()
@@ -145,9 +161,9 @@ export class Follower {
     })
   }
 
-  /** Ends the pause, because the API server answers other followers. */
+  /** Ends the current backoff early, because other reflectors have reached the API server. */
   wake(): void {
-    // These failures are from the time when the server was away, even if another attempt is in progress.
+    // The counted failures date from the outage, even if another attempt is already in progress.
     if (this.#wasAway) this.#failures = 0
     if (this.#awaitsApi) this.#interrupt.abort()
   }
@@ -200,12 +216,14 @@ export class Follower {
   }
 
   /**
-   * Checks whether the server went back to an earlier version. If its etcd was restored from a backup, it accepts a
-   * watch from a version that it has not reached again, and is silent until then.
+   * Checks whether the server's resourceVersion has moved backwards, and forces a relist if so. After etcd is restored
+   * from a backup, the server accepts a watch from a future resourceVersion and sends nothing until it reaches that
+   * version.
    */
   async #compareHistory(): Promise<void> {
     const { api, wanted } = this.#options
-    // Some rights are limited to one name, so that selector is needed. Others could make the server search all objects.
+    // A name selector must be kept, because RBAC may be restricted to that name. Other selectors could make the server
+    // scan all objects.
     const isOne = wanted.fieldSelector?.startsWith('metadata.name=')
     const ask = (query: Readonly<Record<string, string>>) =>
       api.request({ method: 'GET', path: this.#path, query, signal: this.#stop.signal })
@@ -266,7 +284,10 @@ export class Follower {
     if (!isSteady) throw new KubeFault(kind, `GET ${this.#path}: the watch ended at once`)
   }
 
-  /** Ends `refresh` when everything that existed at its request has arrived, or the server has nothing left to send. */
+  /**
+   * Resolves pending `refresh` calls once the watch has reached the resourceVersion seen at the refresh, or has been
+   * idle for CATCH_UP_IDLE_MS.
+   */
   #catchUp(position: string): void {
     if (this.#refreshing.length === 0 || this.#interrupt.signal.aborted) return
     this.#silence?.cancel()
@@ -291,12 +312,12 @@ export class Follower {
     }
     const isAway = kind === null || kind.code === 'unavailable' || kind.code === 'timeout'
     const isRefused = kind !== null && REFUSED[kind.code] !== undefined
-    // A refusal is an answer: the pause that grew without any answer starts again.
+    // A denial shows that the server is reachable again, so the backoff from the outage is reset.
     if (isRefused && this.#wasAway) this.#failures = 0
     this.#wasAway = isAway
     this.#failures++
     this.#failuresSinceUp++
-    // A lost connection that is replaced at once leaves no time for a restore.
+    // An immediate reconnect leaves no time for an etcd restore, so it needs no rollback check.
     this.#isDoubtful ||= isAway && (this.#failures > 1 || kind?.code === 'timeout')
     log.debug?.('a list or watch failed', { error: fault.message })
     if (isRefused) this.#refuse(kind.code, fault.message)
@@ -334,7 +355,7 @@ export class Follower {
     })
   }
 
-  /** Lets callers continue without this resource. */
+  /** Resolves `ready` and pending refreshes so that callers continue without this resource. */
   #release(): void {
     this.#first.resolve()
     this.#refreshed()
@@ -345,7 +366,7 @@ export class Follower {
     this.#options.onUp()
   }
 
-  /** The next refusal is reported again. */
+  /** Resets the denial state after a success, so that the next denial is logged again. */
   #accepted(): void {
     const { log, wanted } = this.#options
     if (this.#isRefusalSaid) log.info(`${wanted.resource.plural} can be read now`)
@@ -373,8 +394,8 @@ export class Follower {
 }
 
 /**
- * Applies a field selector (`spec.type=LoadBalancer,metadata.name!=x`) here, for API servers that refuse it because
- * they do not know a field. The returned function tells whether an object from the API server matches.
+ * Compiles a field selector (`spec.type=LoadBalancer,metadata.name!=x`) into a predicate on raw API objects. It is used
+ * for client-side filtering when the API server does not support a field.
  */
 export function fieldFilter(selector: string): (object: unknown) => boolean {
   const terms = selector.split(',').map((term) => {

@@ -8,7 +8,7 @@ import { LineScanner, ListScanner, MAX_OBJECT_BYTES, parseItem } from './json-it
 
 type Reading = Readonly<{ items: unknown[]; resourceVersion: string; continueToken: string }>
 
-/** Reads a text in pieces that end at these places. */
+/** Scans a list response that is split into chunks at the given offsets. */
 function readList(text: string | Buffer, cuts: readonly number[]): Reading {
   const scanner = new ListScanner()
   const items = pieces(Buffer.from(text), cuts).flatMap((piece) => scanner.feed(piece).map(parseItem))
@@ -26,21 +26,21 @@ const READ: Reading = { items: ITEMS, resourceVersion: '7', continueToken: 'next
 const bare = (items: unknown[]): Reading => ({ items, resourceVersion: '', continueToken: '' })
 
 const GOOD: [string, string, Reading][] = [
-  ['metadata first', JSON.stringify({ kind: 'ServiceList', metadata: META, items: ITEMS }), READ],
-  ['metadata last', JSON.stringify({ items: ITEMS, kind: 'ServiceList', metadata: META }), READ],
-  ['written over lines', JSON.stringify({ kind: 'List', items: ITEMS, metadata: META }, null, 2), READ],
-  ['no items', '{"metadata":{},"items":[]}', bare([])],
-  ['blank between the brackets', '{"items":[ \n ]}', bare([])],
-  ['items that are null, as Go writes an empty slice', '{"items":null,"metadata":{}}', bare([])],
-  ['"items" in another place is nothing', '{"metadata":{"items":[1]},"a":[{"items":[2]}],"items":[3]}', bare([3])],
-  ['"items" as a text is nothing', '{"kind":"items","a":["items",[1]],"items":[3]}', bare([3])],
-  ['"items" in escapes', '{"\\u0069\\u0074\\u0065\\u006d\\u0073":[1]}', bare([1])],
-  ['brackets in strings', '{"a":"[{","items":["]}",{"b":"\\\\"},"\\"]"]}', bare([']}', { b: '\\' }, '"]'])],
-  ['items that are no objects', '{"items":[1,null,[[]],"x"]}', bare([1, null, [[]], 'x'])],
-  ['a key that JavaScript knows', '{"items":[{"__proto__":{"x":1}}]}', bare([JSON.parse('{"__proto__":{"x":1}}')])],
+  ['metadata before the items', JSON.stringify({ kind: 'ServiceList', metadata: META, items: ITEMS }), READ],
+  ['metadata after the items', JSON.stringify({ items: ITEMS, kind: 'ServiceList', metadata: META }), READ],
+  ['pretty-printed JSON', JSON.stringify({ kind: 'List', items: ITEMS, metadata: META }, null, 2), READ],
+  ['an empty items array', '{"metadata":{},"items":[]}', bare([])],
+  ['an items array with only whitespace', '{"items":[ \n ]}', bare([])],
+  ['null items, which is how Go encodes a nil slice', '{"items":null,"metadata":{}}', bare([])],
+  ['nested "items" keys that must be ignored', '{"metadata":{"items":[1]},"a":[{"items":[2]}],"items":[3]}', bare([3])],
+  ['"items" as a string value', '{"kind":"items","a":["items",[1]],"items":[3]}', bare([3])],
+  ['an "items" key written with Unicode escapes', '{"\\u0069\\u0074\\u0065\\u006d\\u0073":[1]}', bare([1])],
+  ['brackets inside strings', '{"a":"[{","items":["]}",{"b":"\\\\"},"\\"]"]}', bare([']}', { b: '\\' }, '"]'])],
+  ['items that are not objects', '{"items":[1,null,[[]],"x"]}', bare([1, null, [[]], 'x'])],
+  ['a __proto__ key', '{"items":[{"__proto__":{"x":1}}]}', bare([JSON.parse('{"__proto__":{"x":1}}')])],
 ]
 for (const [name, text, expected] of GOOD) {
-  test(`list: ${name}, cut at every byte`, () => {
+  test(`JsonListScanner parses a list with ${name}, split at every byte`, () => {
     const length = Buffer.byteLength(text)
     for (let cut = 0; cut <= length; cut++) assert.deepEqual(readList(text, [cut]), expected)
     const all = Array.from({ length }, (_, index) => index)
@@ -51,28 +51,28 @@ for (const [name, text, expected] of GOOD) {
 const BAD: [string, string, string][] = [
   ['nothing', '', 'malformed'],
   ['an object without items', '{"kind":"Status","metadata":{}}', 'malformed'],
-  ['an end in the middle', '{"items":[{"a":1},{"b"', 'cut'],
-  ['an end in a string', '{"a":"', 'cut'],
-  ['no object', '[{"items":[1]}]', 'malformed'],
-  ['items that are an object', '{"items":{"a":1}}', 'malformed'],
-  ['items twice', '{"items":[1],"items":[2]}', 'malformed'],
-  ['items far from their colon', `{"items"${' '.repeat(100)}:[1]}`, 'malformed'],
-  ['no comma', '{"items":[{} {}]}', 'malformed'],
-  ['two commas', '{"items":[1,,2]}', 'malformed'],
-  ['a comma too many', '{"items":[1,]}', 'malformed'],
-  ['a bracket of the other kind', '{"items":[1}}', 'malformed'],
-  ['a bracket of the other kind inside', '{"items":[{"a":1]]}', 'malformed'],
-  ['a bracket too many', '{"items":[]}}', 'malformed'],
-  ['something behind it', '{"items":[]} x', 'malformed'],
-  ['no JSON', '<html>it works</html>', 'malformed'],
-  ['nesting without end', `{"items":[${'['.repeat(100_000)}`, 'cut'],
-  ['deep nesting beside the items', `{"a":${'['.repeat(1000)}${']'.repeat(1000)},"items":[]}`, 'malformed'],
-  ['an item without end', `{"items":["${'x'.repeat(MAX_OBJECT_BYTES)}`, 'tooLarge'],
-  ['an item that is too large', `{"items":["${'x'.repeat(MAX_OBJECT_BYTES)}"]}`, 'tooLarge'],
-  ['an envelope without end', `{"a":"${'x'.repeat(MAX_OBJECT_BYTES)}`, 'tooLarge'],
+  ['input truncated inside an item', '{"items":[{"a":1},{"b"', 'cut'],
+  ['input truncated inside a string', '{"a":"', 'cut'],
+  ['a top-level array', '[{"items":[1]}]', 'malformed'],
+  ['items that are an object instead of an array', '{"items":{"a":1}}', 'malformed'],
+  ['a duplicate items key', '{"items":[1],"items":[2]}', 'malformed'],
+  ['100 spaces between the items key and its colon', `{"items"${' '.repeat(100)}:[1]}`, 'malformed'],
+  ['a missing comma', '{"items":[{} {}]}', 'malformed'],
+  ['two consecutive commas', '{"items":[1,,2]}', 'malformed'],
+  ['a trailing comma', '{"items":[1,]}', 'malformed'],
+  ['a mismatched bracket after the items', '{"items":[1}}', 'malformed'],
+  ['a mismatched bracket inside an item', '{"items":[{"a":1]]}', 'malformed'],
+  ['an extra closing bracket', '{"items":[]}}', 'malformed'],
+  ['trailing garbage', '{"items":[]} x', 'malformed'],
+  ['an HTML page', '<html>it works</html>', 'malformed'],
+  ['unterminated nesting', `{"items":[${'['.repeat(100_000)}`, 'cut'],
+  ['deep nesting in the envelope', `{"a":${'['.repeat(1000)}${']'.repeat(1000)},"items":[]}`, 'malformed'],
+  ['an oversized unterminated item', `{"items":["${'x'.repeat(MAX_OBJECT_BYTES)}`, 'tooLarge'],
+  ['an oversized item', `{"items":["${'x'.repeat(MAX_OBJECT_BYTES)}"]}`, 'tooLarge'],
+  ['an oversized unterminated envelope', `{"a":"${'x'.repeat(MAX_OBJECT_BYTES)}`, 'tooLarge'],
 ]
 for (const [name, text, code] of BAD) {
-  test(`list: ${name} is ${code}`, () => {
+  test(`JsonListScanner rejects ${name} with code ${code}`, () => {
     for (const cuts of [[], [1], [text.length >> 1]]) {
       assert.throws(
         () => readList(text, cuts),
@@ -82,7 +82,7 @@ for (const [name, text, code] of BAD) {
   })
 }
 
-/** The result of JSON.parse; null if it refuses the text. */
+/** Returns the reference result from JSON.parse, or null if it rejects the text. */
 function byJsonParse(text: string): Reading | null {
   try {
     const { items, metadata } = JSON.parse(text)
@@ -113,20 +113,20 @@ const list = fc
   .chain((fields) => fc.shuffledSubarray(Object.entries({ ...fields, metadata: META }), { minLength: 4 }))
   .map((entries) => Object.fromEntries(entries))
 
-test('any list in any order, cut anywhere, reads as JSON.parse reads it', () => {
+test('JsonListScanner agrees with JSON.parse for any list, key order and chunk boundaries', () => {
   fc.assert(
     fc.property(list, spaces, cuts, (value, space, places) => {
       const text = JSON.stringify(value, null, space)
       const bytes = Buffer.from(text)
       const within = places.map((place) => place % (bytes.length + 1))
-      // JSON.parse(JSON.stringify()) and the UTF-8 in between lose what JSON cannot represent: -0 and lone surrogates.
+      // Compare with the decoded bytes, because the JSON and UTF-8 round trip loses -0 and lone surrogates.
       assert.deepEqual(byScanner(bytes, within), byJsonParse(bytes.toString()))
     }),
     { numRuns: 2000 },
   )
 })
 
-test('a list with one byte changed is refused exactly when JSON.parse refuses it', () => {
+test('JsonListScanner rejects a list with one mutated byte exactly when JSON.parse does', () => {
   const text = JSON.stringify({
     kind: 'ServiceList',
     metadata: META,
@@ -138,7 +138,7 @@ test('a list with one byte changed is refused exactly when JSON.parse refuses it
     fc.property(fc.nat(text.length - 1), pieceOf, fc.boolean(), cuts, (at, piece, replaces, places) => {
       const changed = text.slice(0, at) + piece + text.slice(at + Number(replaces))
       const expected = byJsonParse(changed)
-      // Valid JSON that is not a list is refused for other reasons, tested above.
+      // Valid JSON that is not a list is rejected for other reasons, which the invalid-list cases cover.
       if (expected && (typeof expected.resourceVersion !== 'string' || !Array.isArray(expected.items))) return
       const within = places.map((place) => place % (changed.length + 1))
       const found = byScanner(Buffer.from(changed), within)
@@ -149,7 +149,7 @@ test('a list with one byte changed is refused exactly when JSON.parse refuses it
   )
 })
 
-test('lines come whole wherever the stream is cut', () => {
+test('JsonLineScanner returns complete lines for any chunk boundaries', () => {
   const events = [{ type: 'ADDED', object: ITEMS[1] }, { type: 'BOOKMARK' }, { type: 'MODIFIED', object: ITEMS[0] }]
   const bytes = Buffer.from(`\n${events.map((event) => `${JSON.stringify(event)}\n`).join('\r\n')}{"type":"half`)
   fc.assert(
@@ -161,7 +161,7 @@ test('lines come whole wherever the stream is cut', () => {
   )
 })
 
-test('a line without end is a Fault', () => {
+test('JsonLineScanner throws when an unterminated line exceeds the size limit', () => {
   const scanner = new LineScanner()
   const chunk = Buffer.alloc(2 ** 20, 'x')
   assert.throws(() => {
@@ -169,7 +169,7 @@ test('a line without end is a Fault', () => {
   }, Fault)
 })
 
-/** Reads the same objects from a list and from a watch, each cut at these places. */
+/** Scans the same objects as a list and as a watch stream, each split at the given offsets. */
 function readBothWays(objects: readonly string[], places: readonly number[]): readonly unknown[][] {
   const scanner = new LineScanner()
   const lines = pieces(Buffer.from(`${objects.join('\n')}\n`), places).flatMap((piece) => scanner.feed(piece))
@@ -180,7 +180,7 @@ function measureDepth(value: unknown): number {
   return typeof value === 'object' && value !== null ? 1 + Math.max(0, ...Object.values(value).map(measureDepth)) : 0
 }
 
-test('the scanners drop only the deep levels of an object, which a tenant can put into managedFields', () => {
+test('JSON scanners drop only the excessively deep levels of an object, which a tenant can put into managedFields', () => {
   const level = fc.constantFrom(['{"f:a":', '}'], ['[', ']'], ['{"]\\"}":[],"b":', ',"c":{}}'])
   fc.assert(
     fc.property(level, fc.integer({ min: 190, max: 9000 }), cuts, ([open, close], depth, places) => {
@@ -196,13 +196,13 @@ test('the scanners drop only the deep levels of an object, which a tenant can pu
   )
 })
 
-test('the scanners keep brackets in strings, and many brackets that are not nested', () => {
+test('JSON scanners preserve brackets inside strings and many non-nested brackets', () => {
   const objects = [`"\\"${'['.repeat(5000)}${']'.repeat(5000)}"`, `[${'[{}],'.repeat(5000)}[]]`]
   const expected = objects.map((text): unknown => JSON.parse(text))
   assert.deepEqual(readBothWays(objects, []), [expected, expected])
 })
 
-test('the scanners read the largest object that etcd stores, even if the API server escapes every character', () => {
+test('JSON scanners accept the largest object that etcd stores, even with every character escaped', () => {
   const chars = 1.5 * 2 ** 20
   for (const [read, next] of readBothWays([`{"name":"${'\\u003c'.repeat(chars)}"}`, '{}'], [])) {
     assert.equal(textAt(read, 'name').length, chars)

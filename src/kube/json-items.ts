@@ -1,32 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Splits answers of the API server into objects while they arrive. So no whole list or watch is ever in memory, and
- * JSON.parse never blocks the event loop for longer than one object takes.
+ * Streaming JSON splitter for list and watch responses. It emits objects as they arrive, so that a whole response is
+ * never held in memory and JSON.parse blocks the event loop for only one object at a time.
  *
- *   {"kind":"ServiceList", "metadata":{…},  "items":[ {…}, {…}, … ] }      in any order of keys, cut anywhere
+ *   {"kind":"ServiceList", "metadata":{…},  "items":[ {…}, {…}, … ] }      keys in any order, split anywhere
  *   └─────────── envelope ───────────────────────────┘ item  item   └┘ envelope
  *
- * The scanner checks only brackets and strings. JSON.parse reads the items and the envelope, and a text is valid
- * exactly if all its parts are.
+ * The scanner tracks only brackets and strings. JSON.parse validates the items and the envelope, and the response is
+ * valid exactly if all of its parts are.
  *
- * A Fault ends the list or watch for all namespaces, so no object that an API server accepts from a tenant may cause one.
+ * An error aborts the list or watch for all namespaces, so no object that the API server accepts from a tenant may
+ * cause one.
  */
 import { Fault } from '../lib/fault.ts'
 import { fieldAt, textAt } from '../lib/unchecked.ts'
 
 /**
- * Maximum size of an object as JSON. The API server stores 1.5 MiB of protobuf, or 2 MiB if etcd allows more, and it sends a
- * character such as `<` as an escape sequence of six bytes.
+ * Maximum size in bytes of one Kubernetes object as JSON. The API server stores up to 1.5 MiB of protobuf (2 MiB if
+ * etcd allows more), and encodes a character such as `<` as a six-byte escape sequence.
  */
 export const MAX_OBJECT_BYTES = 16 * 2 ** 20
-/** Maximum size of the envelope, which has only a few short fields. */
+/** Maximum size of the list envelope, which has only a few short fields. */
 const MAX_ENVELOPE_BYTES = 2 ** 20
-/** Deeper levels of an object are dropped. The fields that we read have less than 30, but managedFields can have thousands. */
+/**
+ * Maximum JSON nesting depth of an object; deeper levels are dropped. The fields in use have fewer than 30 levels, but
+ * managedFields can have thousands.
+ */
 const MAX_DEPTH = 200
 
 export type JsonFaultKind = Readonly<{ code: 'malformed' | 'tooLarge' | 'cut' }>
 
-/** The fields beside the items; '' if the server sends none. */
+/** Metadata of a list response. A field is '' if the server omits it. */
 export type ListEnvelope = Readonly<{ resourceVersion: string; continueToken: string }>
 
 const QUOTE = 0x22
@@ -36,17 +40,20 @@ const OPEN_BRACKET = 0x5b
 const CLOSE_BRACKET = 0x5d
 const OPEN_BRACE = 0x7b
 const CLOSE_BRACE = 0x7d
-/** Longer than `"items":` with each letter escaped. A list with a longer spelling is refused at its end. */
+/**
+ * Maximum length of the `items` key, enough for `"items":` with every letter escaped. A list with a longer spelling is
+ * rejected at its end.
+ */
 const MAX_KEY_LENGTH = 64
-/** `"items" :` at the end of the envelope. Escapes in it are unusual but valid. */
+/** Matches a key such as `"items" :` at the end of the envelope. Escapes in the key are unusual but valid. */
 const KEY_BEFORE = /("(?:[^"\\]|\\.)*")\s*:\s*$/
 
-/** Parses the bytes of one object. Throws Fault if they are not JSON. */
+/** Parses the bytes of one list item or watch event. Throws OperationalError if they are not valid JSON. */
 export function parseItem(bytes: Buffer): unknown {
   return parse(bytes.toString())
 }
 
-/** Finds the elements of the outermost `items` in the text of one list. */
+/** Extracts the elements of the top-level `items` array from a streamed list response. */
 export class ListScanner {
   #depth = 0
   #inString = false
@@ -56,9 +63,9 @@ export class ListScanner {
   #count = 0
   /** Whether the current item is nested deeper than MAX_DEPTH. */
   #isDeep = false
-  /** The envelope so far, with one character per byte. */
+  /** The envelope received so far, decoded as one character per byte. */
   #envelope = ''
-  /** Start of the last string that is directly in the outermost object, as an index of #envelope. */
+  /** Index in #envelope of the last string that started directly in the top-level object. */
   #stringAt = 0
   readonly #item: Parts
 
@@ -66,7 +73,10 @@ export class ListScanner {
     this.#item = new Parts(maxObjectBytes)
   }
 
-  /** Returns the items that end in this part of the text. Throws Fault if no valid list can continue like this. */
+  /**
+   * Consumes a chunk and returns the items that it completes. Throws OperationalError if the input cannot be a valid
+   * list.
+   */
   feed(chunk: Buffer): Buffer[] {
     const items: Buffer[] = []
     let from = 0
@@ -96,20 +106,20 @@ export class ListScanner {
     return items
   }
 
-  /** Ends the text. Throws Fault if it was not a complete list. */
+  /** Finishes scanning and returns the list metadata. Throws OperationalError if the input was not a complete list. */
   end(): ListEnvelope {
     if (this.#depth > 0 || this.#inString)
       throw new Fault<JsonFaultKind>({ code: 'cut' }, 'the list ends in its middle')
     const envelope = parse(Buffer.from(this.#envelope, 'latin1').toString())
     const items = fieldAt(envelope, 'items')
-    // Go writes an empty slice as null. A non-empty array here was not recognized as the items when it was read.
+    // Go encodes a nil slice as null. A non-empty array at this point was not recognized as the items during scanning.
     const isList = items === null || (Array.isArray(items) && items.length === 0)
     if (!isList) throw malformed('it is no list of objects')
     const metadata = fieldAt(envelope, 'metadata')
     return { resourceVersion: textAt(metadata, 'resourceVersion'), continueToken: textAt(metadata, 'continue') }
   }
 
-  /** Returns the index of the quote that ends the string, or the end of the chunk. */
+  /** Returns the index of the closing quote of the current string, or the chunk length if the string continues. */
   #passString(chunk: Buffer, from: number): number {
     const at = endOfString(chunk, this.#escaped ? from + 1 : from)
     this.#inString = at >= chunk.length
@@ -117,7 +127,10 @@ export class ListScanner {
     return Math.min(at, chunk.length)
   }
 
-  /** Called at a `[` directly in the outermost object. Returns the start of the items if they begin here, else `at`. */
+  /**
+   * Handles a `[` directly in the top-level object. Returns the index of the first item if it opens `items`, and `at`
+   * otherwise.
+   */
   #maybeEnter(chunk: Buffer, from: number, at: number): number {
     this.#grow(chunk, from, at)
     if (this.#envelope.length - this.#stringAt > MAX_KEY_LENGTH) return at
@@ -130,7 +143,10 @@ export class ListScanner {
     return at + 1
   }
 
-  /** Called at the bracket that closes the items. Blank text is no item, but after a comma it is an invalid one. */
+  /**
+   * Handles the bracket that closes `items`. Trailing whitespace is not an item, except after a comma, where it is an
+   * invalid one.
+   */
   #leave(chunk: Buffer, { from, at }: { from: number; at: number }, items: Buffer[]): number {
     const last = this.#takeItem(chunk.subarray(from, at))
     if (this.#count > 0 || !isBlank(last)) items.push(last)
@@ -158,7 +174,7 @@ export class ListScanner {
   }
 }
 
-/** Finds the events of a watch: one JSON text per line. */
+/** Splits a watch response into events, which are newline-delimited JSON. */
 export class LineScanner {
   readonly #line: Parts
 
@@ -166,7 +182,9 @@ export class LineScanner {
     this.#line = new Parts(maxObjectBytes)
   }
 
-  /** Returns the lines that end in this part of the stream, without empty ones. Throws Fault if one is too long. */
+  /**
+   * Consumes a chunk and returns the non-blank lines that it completes. Throws OperationalError if a line is too long.
+   */
   feed(chunk: Buffer): Buffer[] {
     const lines: Buffer[] = []
     let from = 0
@@ -180,7 +198,7 @@ export class LineScanner {
   }
 }
 
-/** Collects an object that spans several chunks. */
+/** Accumulates an object that spans several chunks, up to a size limit. */
 class Parts {
   readonly #maxBytes: number
   #parts: Buffer[] = []
@@ -197,7 +215,7 @@ class Parts {
     this.#parts.push(part)
   }
 
-  /** Returns the whole object, and starts again. */
+  /** Appends the last part, returns the complete object and resets the buffer. */
   take(last: Buffer): Buffer {
     if (this.#parts.length === 0 && last.length <= this.#maxBytes) return last
     this.add(last)
@@ -208,7 +226,10 @@ class Parts {
   }
 }
 
-/** Returns the index of the quote that ends a string, or the length if there is none; one more if a backslash is last. */
+/**
+ * Returns the index of the closing quote of a JSON string. If there is none, returns the buffer length, plus one if the
+ * buffer ends in an escaping backslash.
+ */
 function endOfString(bytes: Buffer, from: number): number {
   let at = from
   while (at < bytes.length && bytes[at] !== QUOTE) at += bytes[at] === BACKSLASH ? 2 : 1
@@ -216,11 +237,11 @@ function endOfString(bytes: Buffer, from: number): number {
 }
 
 /**
- * Returns the text with the lists and maps below MAX_DEPTH emptied, because functions that call themselves for each level would
- * exhaust the stack.
+ * Returns the JSON text with arrays and objects below MAX_DEPTH emptied, because recursive functions would otherwise
+ * overflow the stack.
  */
 function dropDeepLevels(text: Buffer): Buffer {
-  // Most texts have too few brackets for that, and a native search is faster than a look at each byte.
+  // Most objects have too few brackets to exceed the limit, and a native search is faster than inspecting each byte.
   if (text.toString('latin1').replaceAll(/[^[{]+/g, '').length <= MAX_DEPTH) return text
   let shallow: Buffer | undefined
   let depth = 0

@@ -37,12 +37,12 @@ class Scene {
 
 const STORIES: [string, (scene: Scene) => string[][], string[][]][] = [
   [
-    'a first list is all new, the same list again is nothing',
+    'ObjectVersionStore emits every object of the first list and nothing for an identical relist',
     (scene) => [scene.list(object('a', 1), object('b', 2)), scene.list(object('a', 1), object('b', 2))],
     [['applied a 1', 'applied b 2'], []],
   ],
   [
-    'a later list is the difference, what is gone first',
+    'ObjectVersionStore emits only the changes of a relist, deletions first',
     (scene) => [
       scene.list(object('a', 1), object('b', 2), object('c', 3)),
       scene.list(object('b', 5), object('c', 3), object('d', 6)),
@@ -53,18 +53,22 @@ const STORIES: [string, (scene: Scene) => string[][], string[][]][] = [
     ],
   ],
   [
-    'a watch that repeats itself is no news',
+    'ObjectVersionStore drops duplicate and older watch events',
     (scene) => [scene.apply('a', 4), scene.apply('a', 4), scene.apply('a', 3), scene.apply('a', 5)],
     [['applied a 4'], [], [], ['applied a 5']],
   ],
-  ['what was never told cannot go', (scene) => [scene.delete('a', 4)], [[]]],
   [
-    'what went and comes back is news, with an older version too',
+    'ObjectVersionStore ignores the deletion of an object that was never delivered',
+    (scene) => [scene.delete('a', 4)],
+    [[]],
+  ],
+  [
+    'ObjectVersionStore emits a recreated object even if its resourceVersion is older',
     (scene) => [scene.apply('a', 4), scene.delete('a', 5), scene.delete('a', 5), scene.apply('a', 3)],
     [['applied a 4'], ['deleted a 5'], [], ['applied a 3']],
   ],
   [
-    'what is older than our own write waits for what is newer, and our own write is told once',
+    'ObjectVersionStore drops events older than a local write and emits that write once',
     (scene) => {
       const first = scene.apply('a', 4)
       scene.versions.wrote(keyOf('Service', 'default', 'a'), '7')
@@ -73,7 +77,7 @@ const STORIES: [string, (scene: Scene) => string[][], string[][]][] = [
     [['applied a 4'], [], ['applied a 7'], []],
   ],
   [
-    'a list is as new as all that was told, so what is older in it was put back; older than our own write it may be',
+    'ObjectVersionStore treats a listed version below the delivered one as an etcd restore, but drops one that only predates a local write',
     (scene) => {
       const first = [...scene.list(object('a', 4), object('b', 5)), ...scene.apply('a', 9)]
       scene.versions.wrote(keyOf('Service', 'default', 'b'), '12')
@@ -82,7 +86,7 @@ const STORIES: [string, (scene: Scene) => string[][], string[][]][] = [
     [['applied a 4', 'applied b 5', 'applied a 9'], ['applied a 7'], ['applied a 8']],
   ],
   [
-    'a history that was put back is news, as far as it goes',
+    'ObjectVersionStore emits the restored objects once after resetVersions',
     (scene) => {
       const first = scene.list(object('a', 104), object('b', 105))
       scene.known.rewind()
@@ -95,7 +99,7 @@ for (const [name, play, expected] of STORIES) {
   test(name, () => assert.deepEqual(play(new Scene()), expected))
 }
 
-test('no more objects are known than wanted, and one that goes makes room', () => {
+test('ObjectVersionStore tracks at most maxObjects, and a deletion frees a slot', () => {
   const versions = new Versions()
   const known = new ObjectCache(versions, new Trimmer(SERVICES), 2)
   const told = ['a', 'b', 'c'].flatMap((name) => said(known.apply(object(name, 1))))
@@ -107,7 +111,7 @@ test('no more objects are known than wanted, and one that goes makes room', () =
   )
 })
 
-test('whoever believes what is told has the last list', () => {
+test('applying the events of ObjectVersionStore always reproduces the last list', () => {
   const lists = fc.array(fc.dictionary(fc.constantFrom('a', 'b', 'c', 'd'), fc.boolean()), { maxLength: 8 })
   fc.assert(
     fc.property(lists, (rounds) => {

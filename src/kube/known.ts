@@ -3,39 +3,47 @@ import { compareVersions, type KubeObject, keyOfObject, type ObjectEvent } from 
 import type { Trimmer } from './trim.ts'
 import type { Versions } from './versions.ts'
 
-/** What a follower knows of the objects of its resource, so that it reports only changes. */
+/** Store in which a reflector tracks the objects of its resource, so that it emits only changes. */
 export interface Knowledge {
-  /** Returns the parts of an object that are kept; null if the value is not an object. */
+  /** Returns the fields of a raw API object that are cached, or null if the value is not a Kubernetes object. */
   trim(object: unknown): KubeObject | null
-  /** Takes a complete list, and yields the differences. It also yields null, so that the caller can pause. */
+  /**
+   * Replaces the content with a complete list and yields the resulting events. Also yields null between steps so that
+   * the caller can yield to the event loop.
+   */
   replace(objects: readonly KubeObject[]): Iterable<ObjectEvent | null>
-  /** Takes a new version of an object; null: nothing to report. */
+  /** Records an added or updated object. Returns the event to emit, or null if there is none. */
   apply(object: KubeObject): ObjectEvent | null
-  /** Takes an object that was deleted or no longer matches; null: nothing to report. */
+  /**
+   * Removes an object that was deleted or no longer matches the selector. Returns the event to emit, or null if there
+   * is none.
+   */
   delete(object: KubeObject): ObjectEvent | null
-  /** The server was restored from a backup of etcd, so its versions start again below the known ones. */
+  /**
+   * Resets the recorded resourceVersions after an etcd restore, which makes the server's versions restart below them.
+   */
   rewind(): void
 }
 
 /**
- * Records the reported version of each object. So it reduces a list to the differences, and drops repeated events of a
- * watch. The listener keeps the objects themselves.
+ * Tracks the last delivered resourceVersion of each object, in order to reduce a relist to its changes and to drop
+ * duplicate watch events. The objects themselves are cached by the listener.
  */
 export class ObjectCache implements Knowledge {
-  /** By the key of the object. */
+  /** Maps an object key to its last delivered resourceVersion. */
   readonly #told = new Map<string, string>()
   readonly #versions: Versions
   readonly #trimmer: Trimmer
   readonly #most: number
 
-  /** It knows `most` objects at most, and ignores others. */
+  /** Creates a store that tracks at most `maxObjects` objects and ignores any further ones. */
   constructor(versions: Versions, trimmer: Trimmer, most = Number.POSITIVE_INFINITY) {
     this.#versions = versions
     this.#trimmer = trimmer
     this.#most = most
   }
 
-  /** Whether the object with this key was reported, and not its end. */
+  /** Reports whether the object with this key has been delivered and not deleted since. */
   has(key: string): boolean {
     return this.#told.has(key)
   }
@@ -45,8 +53,8 @@ export class ObjectCache implements Knowledge {
   }
 
   /**
-   * Takes a complete list, and yields deleted objects, then new and changed ones. It also yields null between steps, so
-   * that the caller can pause: there may be very many.
+   * Replaces the content with a complete list. Yields deletions first, then additions and updates. Also yields null
+   * between steps so that the caller can yield to the event loop during a large list.
    */
   *replace(objects: readonly KubeObject[]): Generator<ObjectEvent | null> {
     const present = new Set<string>()
@@ -62,7 +70,10 @@ export class ObjectCache implements Knowledge {
     for (const key of this.#told.keys()) this.#rewind(key)
   }
 
-  /** Takes a new version of an object; null: the same or a newer one is known, or too many are. */
+  /**
+   * Records an added or updated object. Returns null if this or a newer version is already known, or if the store is
+   * full.
+   */
   apply(object: KubeObject): ObjectEvent | null {
     const key = keyOfObject(object)
     const version = object.metadata.resourceVersion ?? ''
@@ -73,7 +84,7 @@ export class ObjectCache implements Knowledge {
     return { type: 'applied', object }
   }
 
-  /** Takes an object that was deleted or no longer matches; null: it was never reported. */
+  /** Removes an object that was deleted or no longer matches the selector. Returns null if it was never delivered. */
   delete(object: KubeObject): ObjectEvent | null {
     const key = keyOfObject(object)
     if (!this.#told.has(key)) return null
@@ -81,7 +92,10 @@ export class ObjectCache implements Knowledge {
     return { type: 'deleted', object }
   }
 
-  /** A list is at least as new as anything reported before it, unless the server was restored in between. */
+  /**
+   * Records an object from a list. A list is at least as new as all earlier events, so an older resourceVersion means
+   * that etcd was restored.
+   */
   #applyListed(object: KubeObject): ObjectEvent | null {
     const key = keyOfObject(object)
     if (compareVersions(object.metadata.resourceVersion ?? '', this.#told.get(key) ?? '') < 0) this.#rewind(key)
@@ -93,7 +107,10 @@ export class ObjectCache implements Knowledge {
     this.#versions.forget(key)
   }
 
-  /** Keys have the form kind/namespace/name, and names contain no slash. */
+  /**
+   * Removes an object that is missing from a list and returns its deletion event. Keys have the form
+   * kind/namespace/name, and names contain no slash.
+   */
   #lose(key: string): ObjectEvent {
     const [, namespace = '', name = ''] = key.split('/')
     this.#forget(key)

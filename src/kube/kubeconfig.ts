@@ -5,22 +5,22 @@ import { delimiter, dirname, resolve } from 'node:path'
 import { type Fields, isRecord } from '../lib/unchecked.ts'
 import { bad, type KubeConfig, type Material, readMaterial, serverUrl } from './config.ts'
 
-/** A larger file is not a kubeconfig. */
+/** Maximum size of a kubeconfig file. */
 const MAX_FILE_BYTES = 2 ** 20
-/** Fields that name a file, relative to the directory of the kubeconfig. */
+/** Fields that hold a file path, which is relative to the directory of the kubeconfig. */
 const PATHS: ReadonlySet<string> = new Set(['certificate-authority', 'client-certificate', 'client-key', 'tokenFile'])
-/** Fields of a user that start a program to log in. */
+/** User fields that configure a credential plugin. */
 const PLUGINS = ['exec', 'auth-provider']
-/** Fields that we do not support, and that must not be ignored silently. */
+/** Unsupported user fields that must be rejected rather than silently ignored, each with a description. */
 const UNSUPPORTED: readonly (readonly [string, string])[] = [
   ['username', 'a name and password; API servers take none since Kubernetes 1.19'],
   ['as', 'impersonation'],
 ]
 
 /**
- * Reads the current context of a kubeconfig, in YAML or JSON, or of several, with colons between their paths. As with
- * kubectl, missing files are then skipped, and the first file with an entry or a current-context counts. Throws Fault
- * that says which entry is wrong, and how.
+ * Loads the current context from a YAML or JSON kubeconfig, or from a colon-separated list of them. As in kubectl,
+ * missing files in a list are skipped, and the first file that defines an entry or current-context wins. Throws an
+ * OperationalError that names the invalid entry.
  */
 export async function readKubeconfig(path: string): Promise<KubeConfig> {
   const paths = path.split(delimiter)
@@ -32,8 +32,9 @@ export async function readKubeconfig(path: string): Promise<KubeConfig> {
 }
 
 /**
- * Reads a kubeconfig from an object in the cluster, which `name` names in messages. It may not name files: they would be
- * ours, and our secrets would go to whatever server it names. Throws Fault, without any of the text.
+ * Parses a kubeconfig stored in a cluster object; `name` identifies that object in error messages. File references are
+ * rejected, because they would send local secrets to whichever server the kubeconfig names. Throws an OperationalError
+ * that never quotes the text.
  */
 export async function parseKubeconfig(text: string, name: string): Promise<KubeConfig> {
   const root = await parse(text).catch(() => undefined)
@@ -69,7 +70,7 @@ async function parseFile(path: string): Promise<unknown> {
 
 async function parse(text: string): Promise<unknown> {
   if (/^\s*\{/.test(text)) return JSON.parse(text)
-  // Most daemons need it only when somebody starts them by hand.
+  // The YAML parser is loaded lazily, because most daemons need it only when started outside a cluster.
   const { parse: parseYaml } = await import('yaml')
   return parseYaml(text)
 }
@@ -83,7 +84,7 @@ class Kubeconfig {
     this.#files = files
   }
 
-  /** The access that the current context describes. */
+  /** Returns the client configuration of the current context. */
   access(): KubeConfig {
     const contextName = this.currentContext()
     if (contextName === '') throw this.bad('it has no current-context; choose one by `kubectl config use-context`')
@@ -108,13 +109,13 @@ class Kubeconfig {
     return bad(`${this.#path}: ${why}`)
   }
 
-  /** Returns '' if there is none. */
+  /** Returns the first current-context among the files, or '' if there is none. */
   currentContext(): string {
     const names = this.#files.map(({ root }) => this.text(root, 'current-context', 'the current-context'))
     return names.find((name) => name !== '') ?? ''
   }
 
-  /** Returns the map `inner` of the entry with this name. */
+  /** Returns the `inner` map of the named entry in `list` (contexts, clusters or users). Throws if there is none. */
   entry(list: string, inner: string, name: string): Fields {
     for (const { directory, root } of this.#files) {
       const entries = root[list]
@@ -127,14 +128,14 @@ class Kubeconfig {
     throw this.bad(`${list} has no entry "${name}" with a ${inner}; expected one, as the current context names it`)
   }
 
-  /** Returns '' if the field is missing. */
+  /** Returns a string field, or '' if it is missing. Throws if it has another type. */
   text(fields: Fields, key: string, where: string): string {
     const value = fields[key] ?? ''
     if (typeof value !== 'string') throw this.bad(`${key} of ${where} is no text`)
     return value
   }
 
-  /** Returns `key-data`, which is base64, or else the file that `key` names. */
+  /** Returns the base64-decoded `<key>-data` field if it is set, and otherwise the file that `key` refers to. */
   material(fields: Fields, key: string): Material | null {
     const data = this.text(fields, `${key}-data`, 'its entry')
     if (data !== '') return { text: Buffer.from(data, 'base64').toString() }
@@ -142,7 +143,7 @@ class Kubeconfig {
   }
 
   token(user: Fields): Material | null {
-    // As with kubectl, a file takes precedence over a token.
+    // As in kubectl, tokenFile takes precedence over token.
     const file = fileAt(this.text(user, 'tokenFile', 'the user'))
     const text = this.text(user, 'token', 'the user')
     return file ?? (text === '' ? null : { text })

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Replicas elect a leader, on a clock that jumps. Requests are slow, fail or are answered too late; processes pause and
- * die. Two replicas are never sure of the Lease at the same time, and there is a new leader in time.
+ * Randomized simulation of leader election on a virtual clock. Requests are slow, fail or time out, and processes pause
+ * and crash. It checks that two replicas never hold the Lease at the same time and that a new leader is elected in
+ * time.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -15,7 +16,7 @@ import {
   step,
 } from './lease-state.ts'
 
-/** Duration of the Lease, one late attempt, and the slowest answer. */
+/** Maximum takeover time: the Lease duration, one delayed attempt and the slowest response. */
 const TAKE_OVER_MS = 4500
 
 const LUCKY = 11
@@ -30,7 +31,7 @@ function earliest(queue: readonly Due[]): Due | undefined {
 
 class Stage {
   nowMs = 0
-  /** Every request is answered. */
+  /** If true, every API request gets a response. */
   isCalm = false
   record: LeaseRecord | null = null
   readonly replicas: Member[] = []
@@ -41,7 +42,7 @@ class Stage {
     this.#queue.push({ atMs, run })
   }
 
-  /** Runs everything that is due until then, in order, and calls `check` after each step. */
+  /** Runs all tasks scheduled up to `endMs` in order, and calls `check` after each one. */
   runUntil(endMs: number, check: () => void): void {
     for (;;) {
       const next = earliest(this.#queue)
@@ -55,7 +56,7 @@ class Stage {
     check()
   }
 
-  /** Decides a PUT or POST as the API server does. */
+  /** Applies a PUT or POST with the API server's optimistic concurrency. Returns null on a conflict. */
   write(over: LeaseRecord | null, holder: string): LeaseRecord | null {
     if ((over?.resourceVersion ?? '') !== (this.record?.resourceVersion ?? '')) return null
     const resourceVersion = String(++this.#version)
@@ -102,7 +103,7 @@ class Member {
     this.#apply(() => ({ type: 'stop', atMs: this.#stage.nowMs }))
   }
 
-  /** Delivers a change by watch, with a delay; only a follower watches. */
+  /** Delivers a Lease change as a delayed watch event. Only followers watch. */
   news(record: LeaseRecord): void {
     const stage = this.#stage
     stage.at(stage.nowMs + 1 + this.#roll(30), () => {
@@ -110,7 +111,9 @@ class Member {
     })
   }
 
-  /** Events during a pause are processed after it, so an answer may be old. */
+  /**
+   * Feeds an event to the state machine. Events during a pause are processed afterwards, so a response may be stale.
+   */
   #apply(make: () => LeaseEvent): void {
     const stage = this.#stage
     if (this.#dead) return
@@ -140,7 +143,10 @@ class Member {
     })
   }
 
-  /** One request in six gets no answer; its write may or may not have happened. */
+  /**
+   * Simulates a write to the Lease. One request in six gets no response, and its write may or may not have been
+   * applied.
+   */
   #take(over: LeaseRecord | null): void {
     const stage = this.#stage
     const sentMs = stage.nowMs
@@ -163,7 +169,7 @@ function dice(seed: number): (sides: number) => number {
   }
 }
 
-test('500 histories of three replicas: never two sure at once, and always somebody again', () => {
+test('leader election never has two leaders and always recovers one, in 500 random histories of three replicas', () => {
   for (let seed = 1; seed <= 500; seed++) {
     const roll = dice(seed)
     const stage = new Stage()
@@ -191,12 +197,12 @@ test('500 histories of three replicas: never two sure at once, and always somebo
     })
     assert.ok(
       times.every((count) => count === 1),
-      `seed ${seed}: nobody leads: ${times.join('')}`,
+      `seed ${seed}: no leader: ${times.join('')}`,
     )
   }
 })
 
-test('take-over after a kill, and after a stop, with an API server that answers', () => {
+test('leader election fails over within 4.5 s of a crash and 0.5 s of a graceful stop', () => {
   for (let seed = 1; seed <= 100; seed++) {
     const roll = dice(seed)
     const stage = new Stage()

@@ -26,64 +26,180 @@ const written = (resourceVersion: string, sentMs: number, atMs: number): LeaseEv
   return { type: 'written', record: lease('me', resourceVersion), sentMs, atMs }
 }
 
-/** The resulting actions, except for the timer, and the time of the timer. */
+/**
+ * A test case: `actions` lists the expected actions other than `wake`, and `wakeMs` is the expected time of the timer.
+ */
 type Row = [name: string, before: LeaseState, event: LeaseEvent, actions: string, wakeMs: number | null]
 const NEVER = Number.POSITIVE_INFINITY
 const ROWS: readonly Row[] = [
-  ['no Lease: take it', fresh, { type: 'seen', record: null, atMs: 3 }, 'take', NEVER],
-  ['a released one: take it', fresh, { type: 'seen', record: lease('', '5'), atMs: 3 }, 'take', NEVER],
-  ['held: wait its duration from now', fresh, { type: 'seen', record: lease('you', '5'), atMs: 3 }, '', 4003],
+  ['a follower acquires a Lease that does not exist', fresh, { type: 'seen', record: null, atMs: 3 }, 'take', NEVER],
+  ['a follower acquires a released Lease', fresh, { type: 'seen', record: lease('', '5'), atMs: 3 }, 'take', NEVER],
   [
-    'held by us before our restart',
+    'a follower waits one lease duration after observing a held Lease',
+    fresh,
+    { type: 'seen', record: lease('you', '5'), atMs: 3 },
+    '',
+    4003,
+  ],
+  [
+    'a restarted process immediately acquires the Lease of its predecessor in the same Pod',
     restarted,
     { type: 'seen', record: lease('pod-1_first', '5'), atMs: 3 },
     'take',
     NEVER,
   ],
-  ['held by a Pod like ours', restarted, { type: 'seen', record: lease('pod-12_first', '5'), atMs: 3 }, '', 4003],
-  ['our Pod is not known', fresh, { type: 'seen', record: lease('me-before', '5'), atMs: 3 }, '', 4003],
-  ['renewed: wait again', waiting, { type: 'seen', record: lease('you', '6'), atMs: 2500 }, '', 6500],
-  ['the same news twice', waiting, { type: 'seen', record: lease('you', '5'), atMs: 2500 }, '', 4000],
-  ['older news', waiting, { type: 'seen', record: lease('them', '4'), atMs: 2500 }, '', 4000],
-  ['released while waiting', waiting, { type: 'seen', record: lease('', '6'), atMs: 2500 }, 'take', NEVER],
-  ['deleted while waiting', waiting, { type: 'seen', record: null, atMs: 2500 }, 'take', NEVER],
-  ['too early', waiting, { type: 'due', atMs: 3999 }, '', 4000],
-  ['not renewed in time', waiting, { type: 'due', atMs: 4000 }, 'take', NEVER],
+  [
+    'a follower waits for a holder whose Pod name merely starts with its own',
+    restarted,
+    { type: 'seen', record: lease('pod-12_first', '5'), atMs: 3 },
+    '',
+    4003,
+  ],
+  [
+    'a follower that does not know its Pod waits for a similarly named holder',
+    fresh,
+    { type: 'seen', record: lease('me-before', '5'), atMs: 3 },
+    '',
+    4003,
+  ],
+  [
+    "an observed renewal restarts the follower's wait",
+    waiting,
+    { type: 'seen', record: lease('you', '6'), atMs: 2500 },
+    '',
+    6500,
+  ],
+  [
+    'a duplicate observation does not restart the wait',
+    waiting,
+    { type: 'seen', record: lease('you', '5'), atMs: 2500 },
+    '',
+    4000,
+  ],
+  ['an older resourceVersion is ignored', waiting, { type: 'seen', record: lease('them', '4'), atMs: 2500 }, '', 4000],
+  [
+    'a waiting follower acquires the Lease when it is released',
+    waiting,
+    { type: 'seen', record: lease('', '6'), atMs: 2500 },
+    'take',
+    NEVER,
+  ],
+  [
+    'a waiting follower acquires the Lease when it is deleted',
+    waiting,
+    { type: 'seen', record: null, atMs: 2500 },
+    'take',
+    NEVER,
+  ],
+  ['a follower does not acquire the Lease before it expires', waiting, { type: 'due', atMs: 3999 }, '', 4000],
+  ['a follower acquires the Lease when it expires', waiting, { type: 'due', atMs: 4000 }, 'take', NEVER],
   ['taken', taking, written('8', 4000, 4005), 'lead', 5000],
-  ['taken, but the answer came too late to rely on', taking, written('8', 4000, 7000), '', 7000],
-  ['somebody was faster', taking, { type: 'outrun', atMs: 4005 }, 'read', NEVER],
-  ['no answer: once more', taking, { type: 'failed', atMs: 5500 }, '', 6500],
-  ['ours by a request that seemed lost', fresh, { type: 'seen', record: lease('me', '9'), atMs: 3 }, 'take', NEVER],
-  ['not read: later', { ...fresh, attemptAtMs: 3 }, { type: 'unread', atMs: 3 }, '', 2003],
-  ['nothing known when it is time: read', { ...fresh, attemptAtMs: 3 }, { type: 'due', atMs: 3 }, 'read', 2003],
-  ['time to renew', leading, { type: 'due', atMs: 1000 }, 'take', SURE_MS],
+  [
+    'a follower does not lead if the response arrives after the renew deadline',
+    taking,
+    written('8', 4000, 7000),
+    '',
+    7000,
+  ],
+  ['a follower re-reads the Lease after a write conflict', taking, { type: 'outrun', atMs: 4005 }, 'read', NEVER],
+  ['a follower retries after a failed write', taking, { type: 'failed', atMs: 5500 }, '', 6500],
+  [
+    'a follower renews a Lease that names it because of an unacknowledged write',
+    fresh,
+    { type: 'seen', record: lease('me', '9'), atMs: 3 },
+    'take',
+    NEVER,
+  ],
+  ['a follower retries later after a failed read', { ...fresh, attemptAtMs: 3 }, { type: 'unread', atMs: 3 }, '', 2003],
+  [
+    'a follower reads the Lease first if its state is unknown when the timer fires',
+    { ...fresh, attemptAtMs: 3 },
+    { type: 'due', atMs: 3 },
+    'read',
+    2003,
+  ],
+  ['the leader renews when the renew interval has elapsed', leading, { type: 'due', atMs: 1000 }, 'take', SURE_MS],
   ['renewed', renewing, written('8', 1000, 1010), '', 2000],
-  ['not renewed, time left: at once', renewing, { type: 'failed', atMs: 2500 }, '', 2700],
-  ['refused for a second', renewing, { type: 'failed', atMs: 1100, restMs: 1000 }, '', 2100],
-  ['not renewed, no time left', renewing, { type: 'failed', atMs: SURE_MS }, 'follow', 4000],
-  ['no answer when the time is over', renewing, { type: 'due', atMs: SURE_MS }, 'follow', NEVER],
-  ['a renewal that came through without an answer', renewing, { type: 'outrun', atMs: 2700 }, 'read', SURE_MS],
+  ['the leader retries a failed renewal after 200 ms', renewing, { type: 'failed', atMs: 2500 }, '', 2700],
+  [
+    'the leader honors Retry-After on a failed renewal',
+    renewing,
+    { type: 'failed', atMs: 1100, restMs: 1000 },
+    '',
+    2100,
+  ],
+  [
+    'the leader steps down when a renewal fails at the renew deadline',
+    renewing,
+    { type: 'failed', atMs: SURE_MS },
+    'follow',
+    4000,
+  ],
+  [
+    'the leader steps down at the renew deadline while a renewal is in flight',
+    renewing,
+    { type: 'due', atMs: SURE_MS },
+    'follow',
+    NEVER,
+  ],
+  [
+    'the leader re-reads the Lease when an unacknowledged renewal causes a conflict',
+    renewing,
+    { type: 'outrun', atMs: 2700 },
+    'read',
+    SURE_MS,
+  ],
   ['then', { ...leading, record: undefined }, { type: 'seen', record: lease('me', '8'), atMs: 2710 }, 'take', SURE_MS],
   ['or', { ...leading, record: undefined }, { type: 'unread', atMs: 2710 }, '', 2910],
-  ['woken from a long sleep', leading, { type: 'due', atMs: 60_000 }, 'follow read', 62_000],
   [
-    'somebody took it',
+    'the leader steps down and re-reads the Lease after a long suspension',
+    leading,
+    { type: 'due', atMs: 60_000 },
+    'follow read',
+    62_000,
+  ],
+  [
+    'the leader steps down when another replica holds the Lease',
     { ...renewing, writing: false },
     { type: 'seen', record: lease('you', '9'), atMs: 2500 },
     'follow',
     6500,
   ],
-  ['somebody deleted it', leading, { type: 'seen', record: null, atMs: 900 }, 'follow take', NEVER],
-  ['our own renewal by the watch', leading, { type: 'seen', record: lease('me', '7'), atMs: 900 }, '', 1000],
-  ['stop while leading', leading, { type: 'stop', atMs: 900 }, 'follow release stopped', null],
-  ['stop while following', waiting, { type: 'stop', atMs: 900 }, 'stopped', null],
-  ['stop while a renewal is under way: wait for it', renewing, { type: 'stop', atMs: 1001 }, '', SURE_MS],
-  ['and then', { ...renewing, stopping: true }, written('8', 1000, 1010), 'follow release stopped', null],
-  ['or else', { ...renewing, stopping: true }, { type: 'failed', atMs: 1010 }, 'follow release stopped', null],
-  ['stopped for good', { ...leading, role: 'stopped' }, { type: 'due', atMs: 3 }, '', null],
+  [
+    'the leader steps down and reacquires the Lease when it is deleted',
+    leading,
+    { type: 'seen', record: null, atMs: 900 },
+    'follow take',
+    NEVER,
+  ],
+  [
+    'the leader ignores the watch event for its own renewal',
+    leading,
+    { type: 'seen', record: lease('me', '7'), atMs: 900 },
+    '',
+    1000,
+  ],
+  ['a stopping leader releases the Lease', leading, { type: 'stop', atMs: 900 }, 'follow release stopped', null],
+  ['a stopping follower does not write', waiting, { type: 'stop', atMs: 900 }, 'stopped', null],
+  ['a stopping leader waits for an in-flight renewal', renewing, { type: 'stop', atMs: 1001 }, '', SURE_MS],
+  [
+    'a stopping leader releases the Lease after the in-flight renewal succeeds',
+    { ...renewing, stopping: true },
+    written('8', 1000, 1010),
+    'follow release stopped',
+    null,
+  ],
+  [
+    'a stopping leader releases the Lease after the in-flight renewal fails',
+    { ...renewing, stopping: true },
+    { type: 'failed', atMs: 1010 },
+    'follow release stopped',
+    null,
+  ],
+  ['a stopped replica ignores events', { ...leading, role: 'stopped' }, { type: 'due', atMs: 3 }, '', null],
 ]
 for (const [name, before, event, expected, wakeMs] of ROWS) {
-  test(`lease: ${name}`, () => {
+  test(`leader election state machine: ${name}`, () => {
     const [, actions] = step(before, event)
     const words = actions.flatMap(({ type }) => (type === 'wake' ? [] : [type]))
     assert.equal(words.join(' '), expected)
@@ -92,7 +208,7 @@ for (const [name, before, event, expected, wakeMs] of ROWS) {
   })
 }
 
-test('lease: sure of it before the moment, not at it', () => {
+test('holdsLease is true only for a leader strictly before the renew deadline', () => {
   assert.deepEqual(
     [SURE_MS - 1, SURE_MS].map((atMs) => isSure(leading, atMs)),
     [true, false],
@@ -100,7 +216,7 @@ test('lease: sure of it before the moment, not at it', () => {
   assert.equal(isSure({ ...leading, role: 'follower' }, 0), false)
 })
 
-test('another replica holds the Lease for its duration after a renewal, however often we fail to take it', () => {
+test("heldUntilMs follows the holder's last observed renewal or release and is not extended by failed acquisitions", () => {
   const [held] = step(fresh, { type: 'seen', record: lease('you', '5'), atMs: 3 })
   const [failed] = step(step(held, { type: 'due', atMs: 4003 })[0], { type: 'failed', atMs: 5500 })
   const [released] = step(held, { type: 'seen', record: lease('', '6'), atMs: 10 })

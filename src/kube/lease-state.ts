@@ -1,73 +1,84 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Leader election as a pure function: from the known state of the Lease and an event to the new state and the actions.
- * All times are from one clock that also runs while the machine sleeps (CLOCK_BOOTTIME). The times in the Lease are
- * from other machines and for people; they are never compared with it.
+ * Leader election as a pure state machine: maps the known state of the Lease and an event to the next state and
+ * actions.
  *
- *   follower  after each change or renewal of the Lease, waits its duration from *now*; without news, takes it
- *             takes it at once if an earlier process of our own Pod holds it, because that process has ended
- *   leader    renews it every RENEWAL_MS; is sure of it until SURE_MS after *sending* the last renewal that was
- *             answered, which is before any other replica's wait of DURATION_MS can end
+ * All times come from one clock that keeps running while the machine is suspended (CLOCK_BOOTTIME). The timestamps in
+ * the Lease come from other machines, are informational and are never compared with it.
+ *
+ * - A follower waits one lease duration from the moment it observes a change or renewal, then acquires the Lease. It
+ *   acquires the Lease immediately if an earlier process of the same Pod holds it, because that process has exited.
+ * - The leader renews every RENEW_INTERVAL_MS. It holds the Lease until RENEW_DEADLINE_MS after *sending* the last
+ *   acknowledged renewal, which is before any other replica's wait of LEASE_DURATION_MS can end.
  */
 import { compareVersions } from '../lib/object.ts'
 
-/** How long other replicas wait after a renewal. Taking over after a crash takes this time and one attempt. */
+/**
+ * Time that followers wait after a renewal before acquiring the Lease (client-go's LeaseDuration). A takeover after a
+ * crash needs this long plus one attempt.
+ */
 export const DURATION_MS = 4000
-/** How long we rely on a renewal. The rest of the duration is for requests that are still in progress. */
+/**
+ * Time for which the leader may rely on a renewal (client-go's RenewDeadline). The rest of the lease duration is a
+ * margin for in-flight requests.
+ */
 export const SURE_MS = 3000
-/** Interval between renewals. */
+/** Interval between the leader's Lease renewals. */
 export const RENEWAL_MS = 1000
-/** Delay before a failed renewal is repeated. */
+/** Delay before a failed Lease renewal is retried. */
 const RENEW_AGAIN_MS = 200
-/** Interval between reads and attempts of a follower. */
+/** Interval between a follower's attempts to read or acquire the Lease (client-go's RetryPeriod). */
 export const RETRY_MS = 2000
-/** Upper limit for the duration that another holder sets, and for the pause that the API server requests. */
+/** Upper limit for a lease duration set by another holder, and for the API server's Retry-After. */
 const MAX_DURATION_MS = 60_000
 
 export type LeaseRecord = Readonly<{
-  /** '' if the Lease was released. */
+  /** The holderIdentity of the Lease, or '' if it was released. */
   holder: string
   durationMs: number
   transitions: number
-  /** RFC 3339, for people. */
+  /** Time of acquisition in RFC 3339 format. It is informational only. */
   acquireTime: string
   resourceVersion: string
 }>
 
-/** Our identity in the Lease. */
+/** Identity of this replica in leader election. */
 export type Candidate = Readonly<{
-  /** Unique for each process, also within the same Pod. */
+  /** The holderIdentity to write. It is unique per process, even within one Pod. */
   identity: string
-  /** Prefix of the identities of all processes of our Pod, and of no others; '' if the Pod is unknown. */
+  /** Identity prefix shared by all processes of this Pod and by no others, or '' if the Pod is unknown. */
   pod: string
 }>
 
 export type LeaseState = Readonly<{
   self: Candidate
   role: 'follower' | 'leader' | 'stopped'
-  /** Null: there is no Lease. Undefined: unknown or outdated. */
+  /** The last observed Lease: null if it does not exist, undefined if it is unknown or stale. */
   record: LeaseRecord | null | undefined
-  /** Time of the next write: a renewal, or an attempt to take a Lease that was not renewed. */
+  /** Time of the next write: a renewal, or an attempt to acquire an expired Lease. */
   attemptAtMs: number
-  /** The leader is sure of the Lease before this time. */
+  /** Time until which the leader is guaranteed to hold the Lease. */
   sureUntilMs: number
-  /** Another replica holds the Lease before this time, by its last renewal that was seen. */
+  /** Time until which another replica holds the Lease, based on its last observed renewal. */
   heldUntilMs: number
-  /** A write is in progress. */
+  /** Whether a write to the Lease is in flight. */
   writing: boolean
-  /** The Lease is to be released as soon as no write is in progress. */
+  /** Whether the Lease must be released as soon as no write is in flight. */
   stopping: boolean
 }>
 
 export type LeaseEvent =
-  /** The Lease was read or arrived by watch; null: there is none. */
+  /** The Lease was read or received from the watch. `record` is null if it does not exist. */
   | Readonly<{ type: 'seen'; record: LeaseRecord | null; atMs: number }>
   | Readonly<{ type: 'written'; record: LeaseRecord; sentMs: number; atMs: number }>
-  /** Another client has written since we read. */
+  /** The write conflicted because another client changed the Lease after it was read. */
   | Readonly<{ type: 'outrun'; atMs: number }>
-  /** No answer, or a refusal; the write may have happened. `restMs` is the pause that the API server requested. */
+  /**
+   * The write got no response or an error, and may still have been applied. `retryAfterMs` is the delay that the API
+   * server requested.
+   */
   | Readonly<{ type: 'failed'; atMs: number; restMs?: number }>
-  /** A `read` got no answer. */
+  /** A `read` action failed. */
   | Readonly<{ type: 'unread'; atMs: number }>
   | Readonly<{ type: 'due'; atMs: number }>
   | Readonly<{ type: 'stop'; atMs: number }>
@@ -79,13 +90,13 @@ export type LeaseAction =
   | Readonly<{ type: 'release'; record: LeaseRecord }>
   | Readonly<{ type: 'lead' }>
   | Readonly<{ type: 'follow' }>
-  /** Replaces the timer: send `due` at this time. */
+  /** Replaces the timer, which must send a `due` event at this time. */
   | Readonly<{ type: 'wake'; atMs: number }>
   | Readonly<{ type: 'stopped' }>
 
 type Step = readonly [LeaseState, readonly LeaseAction[]]
 
-/** The state before anything is known. */
+/** Returns the initial leader election state: a follower that has not read the Lease yet. */
 export function initialState(self: Candidate): LeaseState {
   return {
     self,
@@ -99,12 +110,15 @@ export function initialState(self: Candidate): LeaseState {
   }
 }
 
-/** Whether we surely hold the Lease at this time. */
+/** Reports whether this replica is the leader and within its renew deadline at the given time. */
 export function isSure({ role, sureUntilMs }: LeaseState, atMs: number): boolean {
   return role === 'leader' && atMs < sureUntilMs
 }
 
-/** Processes one event. A leader whose time has passed gives up before anything else. */
+/**
+ * Applies one event to the leader election state and returns the next state and the actions to execute. A leader that
+ * is past its renew deadline steps down first.
+ */
 export function step(state: LeaseState, event: LeaseEvent): Step {
   if (state.role === 'stopped') return [state, []]
   const isOver = state.role === 'leader' && event.atMs >= state.sureUntilMs
@@ -112,7 +126,7 @@ export function step(state: LeaseState, event: LeaseEvent): Step {
   return after.role === 'stopped' ? [after, actions] : [after, [...actions, { type: 'wake', atMs: wakeAt(after) }]]
 }
 
-/** Processes another event after a step, and joins the actions. */
+/** Applies another event to the result of a transition and concatenates the actions. */
 function then([state, before]: Step, event: LeaseEvent): Step {
   const [after, actions] = decide(state, event)
   return [after, [...before, ...actions]]
@@ -131,7 +145,7 @@ function decide(state: LeaseState, event: LeaseEvent): Step {
       return stopOr({ ...state, writing: false, attemptAtMs: event.atMs + restMs }, [])
     }
     case 'unread':
-      // A follower reads again by itself, and sooner than this.
+      // A follower's watch loop reads the Lease again by itself, and sooner than this.
       return [state.record === undefined ? { ...state, attemptAtMs: event.atMs + pauseMs(state, RETRY_MS) } : state, []]
     case 'due':
       return attempt(state, event.atMs)
@@ -140,23 +154,28 @@ function decide(state: LeaseState, event: LeaseEvent): Step {
   }
 }
 
-/** A leader has to hurry. */
+/** Returns the retry delay. The leader retries sooner because it must meet its renew deadline. */
 function pauseMs({ role }: LeaseState, usualMs: number): number {
   return role === 'leader' ? RENEW_AGAIN_MS : usualMs
 }
 
 function see(state: LeaseState, record: LeaseRecord | null, atMs: number): Step {
-  if (state.writing || !isNews(state.record, record)) return [state, []] // the answer to our own write tells more
+  // The response to an in-flight write is more authoritative.
+  if (state.writing || !isNews(state.record, record)) return [state, []]
   const known = { ...state, record }
   const isOurs = record?.holder === state.self.identity
   if (state.role === 'leader' && !isOurs) return then(lose(known), { type: 'seen', record, atMs })
-  // The Lease may be ours because of a request that seemed to fail. Then another renewal sets until when we hold it.
+  // This replica may be the holder because of a request that appeared to fail. Another renewal then establishes the
+  // renew deadline.
   const isFree = record === null || record.holder === '' || isOurs || isOfFormerSelf(state.self, record)
   const attemptAtMs = isFree ? atMs : atMs + Math.min(record.durationMs, MAX_DURATION_MS)
   return attempt({ ...known, attemptAtMs, heldUntilMs: attemptAtMs }, atMs)
 }
 
-/** A kubelet restarts a container only after its previous process has ended. */
+/**
+ * Reports whether an earlier process of this Pod holds the Lease. That process is gone, because the kubelet restarts a
+ * container only after it has exited.
+ */
 function isOfFormerSelf({ pod }: Candidate, { holder }: LeaseRecord): boolean {
   return pod !== '' && holder.startsWith(pod)
 }
@@ -168,7 +187,7 @@ function isNews(known: LeaseState['record'], record: LeaseRecord | null): boolea
 
 function won(state: LeaseState, { sentMs, atMs }: { sentMs: number; atMs: number }): Step {
   const renewed = { ...state, attemptAtMs: sentMs + RENEWAL_MS, sureUntilMs: sentMs + SURE_MS }
-  // An answer that took this long no longer proves anything.
+  // A response that arrives after the renew deadline does not prove that the Lease is still held.
   if (atMs >= renewed.sureUntilMs) return stopOr({ ...renewed, attemptAtMs: atMs }, [])
   const actions: LeaseAction[] = state.role === 'leader' || state.stopping ? [] : [{ type: 'lead' }]
   return stopOr(state.stopping ? renewed : { ...renewed, role: 'leader' }, actions)
@@ -189,7 +208,10 @@ function stopOr(state: LeaseState, actions: readonly LeaseAction[]): Step {
   return state.stopping ? stop(state) : [state, actions]
 }
 
-/** Releases the Lease if it is ours, so that no other replica has to wait until it expires. */
+/**
+ * Stops the election and releases the Lease if this replica holds it, so that the others need not wait for it to
+ * expire.
+ */
 function stop(state: LeaseState): Step {
   if (state.writing) return [state, []]
   const actions: LeaseAction[] = []

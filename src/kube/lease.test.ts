@@ -11,15 +11,15 @@ import { LeaderElection } from './lease.ts'
 const ME = { identity: 'me', pod: '' }
 const MAX_INT32 = 2_147_483_647
 
-/** Contents that a manual edit may leave in the Lease, as far as an API server accepts them. */
+/** Lease specs that a manual edit can produce and that the API server accepts. */
 const SPECS: readonly (readonly [name: string, spec: unknown, transitions: number])[] = [
-  ['nothing at all', {}, 1],
+  ['an empty spec', {}, 1],
   ['no spec', undefined, 1],
-  ['a duration of nobody', { leaseDurationSeconds: MAX_INT32, leaseTransitions: 3 }, 4],
-  ['as many transitions as there can be', { leaseTransitions: MAX_INT32 }, MAX_INT32],
+  ['a maximal duration but no holder', { leaseDurationSeconds: MAX_INT32, leaseTransitions: 3 }, 4],
+  ['the maximum leaseTransitions', { leaseTransitions: MAX_INT32 }, MAX_INT32],
 ]
 for (const [name, spec, transitions] of SPECS) {
-  test(`a Lease that was edited is taken all the same: ${name}`, async () => {
+  test(`LeaderElection acquires a manually edited Lease with ${name}`, async () => {
     const sent: KubeRequest[] = []
     const led = Promise.withResolvers<void>()
     const api: KubeApi = {
@@ -52,7 +52,7 @@ for (const [name, spec, transitions] of SPECS) {
   })
 }
 
-test('an API server that answers nobody is asked for the Lease once a second at most', async () => {
+test('LeaderElection sends at most one request per second to an unavailable API server', async () => {
   for (const random of [0, 0.2, 0.5, 0.8, 0.999]) {
     const clock = new SimClock()
     const api = new ScriptedApi()
@@ -66,10 +66,13 @@ test('an API server that answers nobody is asked for the Lease once a second at 
       random: () => random,
     })
     const silent = { onFollow: () => {}, onFault: () => {} }
-    supervise('seeking', lease.start(ME, { ...silent, onLead: () => assert.fail('nobody gave it') }))
+    supervise(
+      'seeking',
+      lease.start(ME, { ...silent, onLead: () => assert.fail('became leader without acquiring the Lease') }),
+    )
     await clock.advance(300_000)
     const asked = api.requests.length
-    assert.ok(asked <= 301 && asked >= 140, `${asked} requests in 300 s, with ${random}`)
+    assert.ok(asked <= 301 && asked >= 140, `${asked} requests in 300 s with jitter ${random}`)
     await lease.stop()
   }
 })

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Leader election with a Lease. Carries out what lease-state.ts decides. A follower watches the Lease, so it notices a
- * release immediately without polling. The leader renews it.
+ * Leader election with a coordination.k8s.io Lease. This file executes the actions of the state machine in
+ * leader-election-fsm.ts. The leader renews the Lease; followers watch it, so they notice a release without polling.
  *
- * A Lease does not fence: a request that was in progress when we lost it may still succeed. That is harmless, because
- * `mayWrite` is checked right before each request, and each write contains the version that it is based on (sink.ts).
+ * A Lease provides no fencing: a request that was in flight when leadership was lost may still succeed. This is
+ * harmless, because `mayWrite` is checked immediately before each request and each write carries the resourceVersion it
+ * is based on (see status-writer.ts).
  */
 import type { Clock, Timer } from '../lib/clock.ts'
 import { Fault } from '../lib/fault.ts'
@@ -26,11 +27,13 @@ import {
 } from './lease-state.ts'
 import { LEASES, pathOf } from './resource.ts'
 
-/** When a renewal is due, there is time for two attempts; the second may reach another API server. */
+/**
+ * Timeout of a Lease request. It leaves time for two attempts per renewal, and the second may reach another API server.
+ */
 const REQUEST_TIMEOUT_MS = 1500
-/** Spreads the attempts of replicas that waited for the same time. */
+/** Maximum random delay added to timers, so that replicas do not attempt to acquire the Lease simultaneously. */
 const JITTER_MS = 200
-/** Duration of a watch, and how long we wait for the API server to end it. */
+/** Server-side timeout of the Lease watch. The client-side idle timeout below is 30 s longer. */
 const WATCH_SECONDS = 300
 const WATCH_SILENCE_MS = (WATCH_SECONDS + 30) * 1000
 
@@ -39,44 +42,51 @@ export type LeaseOptions = Readonly<{
   namespace: string
   name: string
   clock: Clock
-  /** Milliseconds on a clock that also runs while the machine sleeps. */
+  /** Returns milliseconds on a clock that keeps running while the machine is suspended. */
   bootMs(): number
-  /** 0 ≤ x < 1. */
+  /** Returns a random number in [0, 1), used for jitter. */
   random(): number
 }>
 
 export type LeaseListener = Readonly<{
   onLead(): void
-  /** Called when `mayWrite` becomes false at the latest, or as soon as a paused process runs again. */
+  /**
+   * Called when leadership is lost: no later than when `mayWrite` becomes false, or as soon as a paused process
+   * resumes.
+   */
   onFollow(): void
-  /** Called when another candidate turns out to hold the Lease: at the start, and whenever the holder changes. */
+  /** Called when another replica is observed to hold the Lease: at startup and whenever the holder changes. */
   onHolder?(identity: string): void
   /** Called for an error that will be retried. */
   onFault(fault: Error): void
 }>
 
+/** Elects one leader among the replicas by acquiring and renewing a Kubernetes Lease. */
 export class LeaderElection {
   readonly #options: LeaseOptions
   #state: LeaseState
   #listener: LeaseListener | null = null
   #timer: Timer | null = null
   #releasing = false
-  /** The last holder that the listener knows. */
+  /** The holder last reported to the listener. */
   #named = ''
   readonly #known = Promise.withResolvers<void>()
   readonly #stopped = Promise.withResolvers<void>()
-  /** Ends the watch, which a leader or a stopped replica does not need. */
+  /** Aborts the Lease watch, which neither a leader nor a stopped replica needs. */
   #watching = new AbortController()
-  /** Called when we become a follower, and when we stop. */
+  /** Wakes the watch loop. It is called when this replica steps down or stops. */
   #resume: () => void = () => {}
 
-  /** Does nothing before `start`. */
+  /** Creates the elector. It sends no requests until `start` is called. */
   constructor(options: LeaseOptions) {
     this.#options = options
     this.#state = initialState({ identity: '', pod: '' })
   }
 
-  /** Starts to compete for the Lease. Resolves when the leader is known, however long the API server is unavailable. */
+  /**
+   * Starts campaigning for the Lease. Resolves when the leader is known, and waits indefinitely while the API server is
+   * unavailable.
+   */
   async start(self: Candidate, listener: LeaseListener): Promise<void> {
     if (this.#state.role === 'stopped') return
     this.#listener = listener
@@ -85,32 +95,38 @@ export class LeaderElection {
     await this.#known.promise
   }
 
-  /** Whether we surely hold the Lease now. */
+  /** Reports whether this replica holds the Lease and is within its renew deadline. */
   mayWrite(): boolean {
     return isSure(this.#state, this.#options.bootMs())
   }
 
-  /** Whether another replica is known to hold the Lease now. While the API server is away, none is. */
+  /**
+   * Reports whether another replica is known to hold an unexpired Lease. It becomes false while the API server is
+   * unavailable.
+   */
   isHeldByAnother(): boolean {
     return this.#isFollowing && this.#options.bootMs() < this.#state.heldUntilMs
   }
 
-  /** Whether the Lease named us when it was last read. A slow API server may accept our writes and answer too late to lead. */
+  /**
+   * Whether this replica was the holder when the Lease was last read. This can be true without leading, if a slow API
+   * server accepts the writes but responds after the renew deadline.
+   */
   get isNamedHolder(): boolean {
     return this.#state.record?.holder === this.#state.self.identity
   }
 
-  /** The last known holder of the Lease; '' if there is none. */
+  /** The last observed holderIdentity of the Lease, or '' if there is none. */
   get holder(): string {
     return this.#state.record?.holder ?? ''
   }
 
-  /** When the holder last began to lead, as the Lease has it; '' if that is unknown. */
+  /** The acquireTime of the Lease, which is when the holder became leader, or '' if it is unknown. */
   get acquireTime(): string {
     return this.#state.record?.acquireTime ?? ''
   }
 
-  /** Releases the Lease, if it is ours, and ends. A leader must have finished its writes before. */
+  /** Stops the election and releases the Lease if this replica holds it. A leader must finish its writes first. */
   async stop(): Promise<void> {
     this.#apply({ type: 'stop', atMs: this.#options.bootMs() })
     await this.#stopped.promise
@@ -127,7 +143,7 @@ export class LeaderElection {
 
   #nameHolder(): void {
     const { record, self } = this.#state
-    if (!record || record.holder === this.#named) return // unknown: probably the same
+    if (!record || record.holder === this.#named) return // An unknown holder has probably not changed.
     this.#named = record.holder
     if (this.#named !== '' && this.#named !== self.identity) this.#listener?.onHolder?.(this.#named)
   }
@@ -167,7 +183,10 @@ export class LeaderElection {
     })
   }
 
-  /** Returns undefined if the Lease could not be read. */
+  /**
+   * Reads the Lease and feeds the result to the state machine. Returns null if it does not exist, and undefined if the
+   * request failed.
+   */
   async #read(): Promise<LeaseRecord | null | undefined> {
     const { bootMs } = this.#options
     try {
@@ -192,7 +211,7 @@ export class LeaderElection {
       const answer = await this.#write(over, { holder: identity, durationMs: DURATION_MS, transitions, acquireTime })
       this.#apply({ type: 'written', record: recordOf(answer), sentMs, atMs: bootMs() })
     } catch (thrown) {
-      // Another client has written, created or deleted it in the meantime.
+      // Another client has updated, created or deleted the Lease in the meantime.
       if (hasCode(thrown, 'conflict', 'alreadyExists', 'notFound')) {
         return this.#apply({ type: 'outrun', atMs: bootMs() })
       }
@@ -207,7 +226,7 @@ export class LeaderElection {
     try {
       await this.#write(record, { ...record, holder: '', durationMs: 1000 })
     } catch (thrown) {
-      this.#fault(thrown) // the others wait until it expires
+      this.#fault(thrown) // The other replicas then wait for the Lease to expire.
     }
     this.#stopped.resolve()
   }
@@ -232,7 +251,7 @@ export class LeaderElection {
       : this.#request({ method: 'POST', path: pathOf(LEASES, { namespace }), body })
   }
 
-  /** Watches the Lease as long as we are a follower. */
+  /** Reads and watches the Lease whenever this replica is a follower, until it stops. */
   async #follow(): Promise<void> {
     const { clock, random } = this.#options
     while (this.#state.role !== 'stopped') {
@@ -255,7 +274,7 @@ export class LeaderElection {
     }
   }
 
-  /** Ends when the API server ends the watch, or when we are no longer a follower. */
+  /** Runs one watch of the Lease, until the API server closes it or this replica is no longer a follower. */
   async #watch(from: LeaseRecord | null): Promise<void> {
     const { api, name, namespace, bootMs } = this.#options
     const query = {
@@ -291,7 +310,7 @@ export class LeaderElection {
     return pathOf(LEASES, { namespace, name })
   }
 
-  /** MicroTime, which requires six digits. */
+  /** Returns the current time as a Kubernetes MicroTime, which requires six fractional digits. */
   #now(): string {
     return new Date(this.#options.clock.wallMs()).toISOString().replace('Z', '000Z')
   }
@@ -304,10 +323,13 @@ export class LeaderElection {
   }
 }
 
-/** Largest int32. After a manual edit to it, a larger count would be refused, and no replica could take over. */
+/**
+ * Maximum value of leaseTransitions (int32). If it was edited to this value, an increment would be rejected and no
+ * replica could take over.
+ */
 const MOST_TRANSITIONS = 2 ** 31 - 1
 
-/** Reads a Lease that anyone may have edited; invalid fields count as missing. */
+/** Parses a Lease object. It may have been edited by hand, so invalid fields are treated as missing. */
 function recordOf(lease: unknown): LeaseRecord {
   const spec = fieldsOf(fieldAt(lease, 'spec'))
   const seconds = spec['leaseDurationSeconds']

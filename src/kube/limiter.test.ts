@@ -47,7 +47,7 @@ const SERVICE = {
 const ENDPOINT = { addresses: ['10.0.0.1'], nodeName: 'a', conditions: { ready: true }, hints: { forZones: ['a'] } }
 const GLOBAL_SPEC = { address: 'a', hostnames: ['a'], clusters: [{ name: 'a' }], healthCheck: { http: { path: '/' } } }
 
-/** Each kind that tenants write, with a sample and the most characters of JSON that may be kept of it. */
+/** Each kind that tenants can write, with a sample object and the maximum JSON length after trimming. */
 const KINDS: readonly (readonly [Resource, object, number])[] = [
   [SERVICES, SERVICE, 400_000],
   [ENDPOINT_SLICES, { metadata: METADATA, endpoints: [ENDPOINT], ports: [{ name: 'a' }] }, 400_000],
@@ -76,7 +76,7 @@ function inflate(value: unknown, [key, ...rest]: readonly string[], inflation: I
   return isRecord(value) ? { ...value, [key]: inflate(value[key], rest, inflation) } : value
 }
 
-/** The name is not inflated, because the API server limits it. */
+/** Trims an object after restoring a valid name. The name is not inflated because the API server limits it. */
 function trim(resource: Resource, object: unknown) {
   const named = inflate(object, ['metadata'], (metadata) => ({ ...(isRecord(metadata) && metadata), name: 'a' }))
   const trimmed = new Trimmer(resource).trim(named)
@@ -86,7 +86,7 @@ function trim(resource: Resource, object: unknown) {
 
 for (const [resource, sample, maxChars] of KINDS) {
   const paths = listPaths(sample)
-  test(`Trimmer keeps a bounded part of a ${resource.kind}, whichever field is inflated`, () => {
+  test(`ObjectTrimmer bounds the size of a ${resource.kind} whichever field is inflated`, () => {
     for (const path of paths) {
       for (const [name, inflation] of Object.entries(INFLATIONS)) {
         const { length } = JSON.stringify(trim(resource, inflate(sample, path, inflation)))
@@ -95,7 +95,7 @@ for (const [resource, sample, maxChars] of KINDS) {
     }
   })
 
-  test(`Trimmer keeps a bounded part of a ${resource.kind} with several inflated fields`, () => {
+  test(`ObjectTrimmer bounds the size of a ${resource.kind} with several inflated fields`, () => {
     const step = fc.tuple(fc.constantFrom(...paths), fc.constantFrom(...Object.values(INFLATIONS).slice(0, 3)))
     const property = fc.property(fc.array(step, { minLength: 2, maxLength: 8 }), (steps) => {
       const object = steps.reduce<unknown>((before, [path, inflation]) => inflate(before, path, inflation), sample)
@@ -104,7 +104,7 @@ for (const [resource, sample, maxChars] of KINDS) {
     fc.assert(property, { numRuns: 20 })
   })
 
-  test(`Trimmer marks nothing as truncated in an ordinary ${resource.kind}`, () => {
+  test(`ObjectTrimmer marks nothing as truncated in an ordinary ${resource.kind}`, () => {
     assert.equal(trim(resource, sample).metadata.truncated, undefined)
   })
 }
@@ -122,7 +122,7 @@ for (const [field, create] of [
   ['status.conditions', (count: number) => createList(count, { type: 'a' })],
   ['status.loadBalancer.ingress', (count: number) => createList(count, { ip: '192.0.2.1' })],
 ] as const) {
-  test(`Trimmer keeps ${field} whole up to its limit, and marks it as truncated beyond`, () => {
+  test(`ObjectTrimmer keeps ${field} intact up to its limit and marks it as truncated beyond that`, () => {
     const path = field.split('.')
     const trimWith = (count: number) =>
       trim(
@@ -136,14 +136,14 @@ for (const [field, create] of [
   })
 }
 
-test('Trimmer does not let many short annotations of others displace ours', () => {
+test('ObjectTrimmer keeps MetalLB annotations among thousands of short third-party ones', () => {
   const ours = { 'metallb.io/address-pool': 'gold', 'fleet.metallb.io/rank': 'withdrawn' }
   const { metadata } = trim(SERVICES, { metadata: { annotations: { ...createMap(5000), ...ours } } })
   assert.deepEqual({ ...metadata.annotations, ...ours }, metadata.annotations)
   assert.equal(metadata.truncated, undefined)
 })
 
-test('Trimmer does not cut an invalid address down to a valid one, and keeps a padded source range', () => {
+test('ObjectTrimmer does not truncate an invalid address to a valid one, and keeps a padded source range', () => {
   const padding = ' '.repeat(1000)
   const spec = { loadBalancerIP: `192.0.2.1${padding}x`, loadBalancerSourceRanges: [`${padding}10.0.0.0/8`] }
   const trimmed = trim(SERVICES, { metadata: {}, spec })
@@ -151,7 +151,7 @@ test('Trimmer does not cut an invalid address down to a valid one, and keeps a p
   assert.deepEqual(listAt(trimmed, 'spec', 'loadBalancerSourceRanges'), ['10.0.0.0/8'])
 })
 
-test('Trimmer keeps endpoints without their node once the node names exceed the limit', () => {
+test('ObjectTrimmer drops nodeName from endpoints once the node names exceed the limit', () => {
   const endpoints = Array.from({ length: 1000 }, (_, at) => ({ nodeName: `${at}`.padEnd(250, 'n') }))
   const trimmed = trim(ENDPOINT_SLICES, { metadata: {}, endpoints })
   const kept = listAt(trimmed, 'endpoints')
@@ -160,7 +160,7 @@ test('Trimmer keeps endpoints without their node once the node names exceed the 
   assert.deepEqual(trimmed.metadata.truncated, ['endpoints'])
 })
 
-test('Trimmer keeps no substring that holds its original string in memory', () => {
+test('ObjectTrimmer retains no substring that keeps its original string in memory', () => {
   setFlagsFromString('--expose-gc')
   const collectGarbage: () => void = runInNewContext('gc')
   const measureHeap = () => {

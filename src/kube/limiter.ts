@@ -1,13 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Applies the limits of `lib/object-limits.ts` to the fields of one object, and records which fields exceed them. */
+/**
+ * Applies the size limits of `lib/object-limits.ts` to the fields of one Kubernetes object, and records which fields
+ * exceed them.
+ */
 import { LIMITS, type LimitedField } from '../lib/object-limits.ts'
 import { isRecord } from '../lib/unchecked.ts'
 import type { Strings } from './strings.ts'
 
-/** Enough for any IP address, prefix, label value, port name or keyword of the Kubernetes API. */
+/**
+ * Default length limit of a string field. It fits any IP address, prefix, label value, port name or enum value of the
+ * Kubernetes API.
+ */
 const MAX_SCALAR_CHARS = 64
 
-/** Use a new one for each object. */
+/**
+ * Enforces the per-field size limits on one Kubernetes object and records the truncated fields. Create a new instance
+ * for each object.
+ */
 export class Limiter {
   /** The fields that have exceeded their limits so far. */
   readonly truncated: LimitedField[] = []
@@ -17,7 +26,7 @@ export class Limiter {
     this.strings = strings
   }
 
-  /** Returns whether a field of this size is within its limit. If not, the field is recorded as truncated. */
+  /** Reports whether a field of the given size is within its limit. If not, the field is recorded as truncated. */
   fits(field: LimitedField, { items = 0, chars = 0 }): boolean {
     const isWithin = items <= LIMITS[field].items && chars <= LIMITS[field].chars
     if (!isWithin) this.mark(field)
@@ -29,36 +38,43 @@ export class Limiter {
   }
 
   /**
-   * Bounds a value that should be a string, number or boolean. A longer string ends in an ellipsis, so that it cannot be
-   * mistaken for a valid value. A list or map loses its content and keeps its type, which the model reports.
+   * Bounds a value that should be a string, number or boolean. An overlong string is cut and ends in an ellipsis, so
+   * that it cannot be mistaken for a valid value. An array or object is emptied but keeps its type, so that validation
+   * can report it.
    */
   scalar(value: unknown, maxChars = MAX_SCALAR_CHARS): unknown {
     if (typeof value !== 'string') return Array.isArray(value) ? [] : isRecord(value) ? {} : value
     return this.strings.share(value.length <= maxChars ? value : copyString(`${value.slice(0, maxChars)}…`))
   }
 
-  /** Keeps the first items of a list, each reduced by `trim`. `limit` is a field, or a count that no decision depends on. */
+  /**
+   * Returns the first items of an array, each reduced by `trim`. `limit` is a field with a defined limit, or a plain
+   * count if truncation need not be recorded.
+   */
   list(value: unknown, limit: LimitedField | number, trim = (item: unknown) => this.scalar(item)): unknown {
     if (!Array.isArray(value)) return this.scalar(value)
     if (typeof limit === 'string') this.fits(limit, { items: value.length })
     return value.slice(0, typeof limit === 'string' ? LIMITS[limit].items : limit).map((item) => trim(item))
   }
 
-  /** Keeps these fields of a map, each as a scalar. */
+  /** Returns the given keys of an object, each bounded as a scalar. */
   record(value: unknown, keys: readonly string[]): unknown {
     if (!isRecord(value)) return this.scalar(value)
     return Object.fromEntries(keys.flatMap((key) => (value[key] === undefined ? [] : [[key, this.scalar(value[key])]])))
   }
 
-  /** Returns the entries of a map if they fit, and otherwise none: a part of the labels could match the wrong selector. */
+  /**
+   * Returns all entries of a map if they fit the limit, and otherwise none, because a subset of labels could match the
+   * wrong selector.
+   */
   allOrNone<Entry extends MapEntry>(field: LimitedField, entries: readonly Entry[]): readonly Entry[] {
     const chars = entries.reduce((sum, entry) => sum + measureEntry(entry), 0)
     return this.fits(field, { items: entries.length, chars }) ? entries : []
   }
 
   /**
-   * Returns as many items as fit into the limit of the field, in their original order. Our own items are chosen first, then the
-   * shortest. The caller decides whether the loss of the others counts as truncation.
+   * Returns as many items as fit the field's limit, in their original order. Preferred (MetalLB's) items are selected
+   * first, then the shortest. The caller decides whether dropping the rest is recorded as truncation.
    */
   choose<Item>(field: LimitedField, items: readonly Item[], { measure, isOurs }: Ranking<Item>): readonly Item[] {
     const limit = LIMITS[field]
@@ -80,17 +96,20 @@ export class Limiter {
 type MapEntry = readonly [key: string, value: unknown]
 type Ranking<Item> = Readonly<{ measure: (item: Item) => number; isOurs: (item: Item) => boolean }>
 
-/** Returns the characters of the key and the value. */
+/** Returns the combined length of a map entry's key and value, in characters. */
 export function measureEntry([key, value]: MapEntry): number {
   return key.length + (typeof value === 'string' ? value.length : measureJson(value))
 }
 
-/** Returns the characters of the value as JSON; 0 for undefined. */
+/** Returns the length of a value serialized as JSON, or 0 for undefined. */
 export function measureJson(value: unknown): number {
   return JSON.stringify(value)?.length ?? 0
 }
 
-/** In V8, the result of `slice` or `trim` points into the original string and keeps all of it alive. A copy does not. */
+/**
+ * Returns an independent copy of a string. In V8, the result of `slice` or `trim` references the original string and
+ * keeps all of it in memory.
+ */
 export function copyString(text: string): string {
   return Buffer.from(text).toString()
 }

@@ -7,9 +7,12 @@ import { hasCode, type KubeApi, KubeFault, type KubeRequest } from './api.ts'
 import { type JsonFaultKind, ListScanner, parseItem } from './json-items.ts'
 import type { Slices } from './slices.ts'
 
-/** Longest silence within a list. A server that is short of memory needs time before the first byte. */
+/** Maximum idle time while receiving a list. A server under memory pressure can be slow to send the first byte. */
 const SILENCE_MS = 30_000
-/** How often a list is restarted because it took longer than its continue token is valid (at least 5 minutes). */
+/**
+ * Maximum number of times that a list is restarted because its continue token expired (it is valid for at least 5
+ * minutes).
+ */
 const MAX_RESTARTS = 3
 
 export type Listing = Readonly<{ objects: readonly KubeObject[]; resourceVersion: string }>
@@ -19,17 +22,17 @@ export type ListOptions = Readonly<{
   slices: Slices
   signal: AbortSignal
   path: string
-  /** labelSelector and fieldSelector. */
+  /** Query parameters of the list: labelSelector and fieldSelector. */
   query: Readonly<Record<string, string>>
-  /** Returns null for an object that is not kept. */
+  /** Returns the form of a raw object to cache, or null to drop it. */
   take(object: unknown): KubeObject | null
 }>
 
 /**
- * Lists all objects of a collection in one consistent state, which is the newest one (a list without resourceVersion is
- * a quorum read). The text is parsed in slices while it arrives. The request sets no page size, so that the server
- * sends while we read, and can answer from memory (Kubernetes 1.31 and later). The server may still answer in pages.
- * Throws KubeFault, or a Fault of json-items.
+ * Lists all objects of a collection as one consistent, current snapshot (a list without resourceVersion is a quorum
+ * read). The response is parsed in time slices as it arrives. No page size is set, so that the server streams the list
+ * and can serve it from its watch cache (Kubernetes 1.31 and later); paginated responses are still handled. Throws
+ * KubeError, or OperationalError for a malformed response.
  */
 export async function listAll(options: ListOptions): Promise<Listing> {
   for (let restarts = 0; ; restarts++) {
@@ -78,15 +81,17 @@ async function listPage(options: ListOptions, token: string, into: KubeObject[])
   }
 }
 
-/** Adds the request to the message of a Fault of json-items. */
+/**
+ * Prefixes the message of a JSON stream error with the request's method and path. Other errors are returned unchanged.
+ */
 export function named(thrown: unknown, request: KubeRequest): unknown {
   if (!(thrown instanceof Fault) || thrown instanceof KubeFault) return thrown
   return new Fault(thrown.kind, `${nameOf(request)}: the answer cannot be read: ${thrown.message}`, thrown)
 }
 
 /**
- * Yields the pages of a small collection, each parsed as a whole. `request` is called before each page. Throws
- * KubeFault.
+ * Yields the items of a small collection page by page, without streaming. `request` is called before each page. Throws
+ * KubeError.
  */
 export async function* pagesOf(api: KubeApi, request: () => KubeRequest): AsyncGenerator<readonly unknown[]> {
   let token = ''

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Paths of the API server for each kind. */
+/** Identifies a Kubernetes API resource by group, version, plural name and kind, from which its URL paths are built. */
 export type Resource = Readonly<{
-  /** '' is the core group. */
+  /** API group, or '' for the core group. */
   group: string
   version: string
   plural: string
@@ -9,7 +9,10 @@ export type Resource = Readonly<{
   namespaced: boolean
 }>
 
-/** A namespaced resource. `apiVersion` is as in manifests: `v1`, or `apps/v1`. */
+/**
+ * Returns the descriptor of a namespaced API resource. `apiVersion` is written as in manifests, for example `v1` or
+ * `apps/v1`.
+ */
 export function resourceOf(apiVersion: string, plural: string, kind: string): Resource {
   const [version = '', group = ''] = apiVersion.split('/').toReversed()
   return { group, version, plural, kind, namespaced: true }
@@ -37,7 +40,7 @@ export const BGP_ADVERTISEMENTS = resourceOf('metallb.io/v1beta1', 'bgpadvertise
 export const BGP_PEERS = resourceOf('metallb.io/v1beta2', 'bgppeers', 'BGPPeer')
 export const BFD_PROFILES = resourceOf('metallb.io/v1beta1', 'bfdprofiles', 'BFDProfile')
 export const COMMUNITIES = resourceOf('metallb.io/v1beta1', 'communities', 'Community')
-/** What users configure. */
+/** The MetalLB custom resources that make up the user's configuration. */
 export const CONFIGURATION: readonly Resource[] = [
   IP_ADDRESS_POOLS,
   L2_ADVERTISEMENTS,
@@ -52,12 +55,15 @@ export const BGP_SESSION_STATES = resourceOf('metallb.io/v1beta1', 'bgpsessionst
 export const CONFIGURATION_STATES = resourceOf('metallb.io/v1beta1', 'configurationstates', 'ConfigurationState')
 export const GLOBAL_SERVICES = resourceOf('fleet.metallb.io/v1alpha1', 'globalservices', 'GlobalService')
 export const ADDRESS_RESERVATIONS = resourceOf('ipam.metallb.io/v1alpha1', 'addressreservations', 'AddressReservation')
-/** Of ExternalDNS. */
+/** The DNSEndpoint custom resource of ExternalDNS. */
 export const DNS_ENDPOINTS = resourceOf('externaldns.k8s.io/v1alpha1', 'dnsendpoints', 'DNSEndpoint')
 
 type Place = Readonly<{ namespace?: string; name?: string; subresource?: string }>
 
-/** Returns the absolute path of a collection, an object or its subresource. Without `namespace`: all namespaces. */
+/**
+ * Returns the URL path of a collection, an object or a subresource. Without `namespace`, the path covers all
+ * namespaces.
+ */
 export function pathOf({ group, version, plural, namespaced }: Resource, place: Place = {}): string {
   const root = group === '' ? `/api/${version}` : `/apis/${group}/${version}`
   const { namespace, name, subresource } = place

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import type { KubeApi, KubeRequest } from './api.ts'
 import { type Access, reviewAccess, reviewToken, type User } from './review.ts'
 
-/** An API server with one answer, and the requests that it got. */
+/** Creates a fake API client that always responds with `status` and records its requests. */
 function answering(status: unknown): { api: KubeApi; asked: KubeRequest[] } {
   const asked: KubeRequest[] = []
   const api: KubeApi = {
@@ -12,7 +12,7 @@ function answering(status: unknown): { api: KubeApi; asked: KubeRequest[] } {
       asked.push(request)
       return { status }
     },
-    stream: () => assert.fail('a review is one request'),
+    stream: () => assert.fail('a review must not use streaming'),
     close: () => {},
   }
   return { api, asked }
@@ -21,20 +21,20 @@ function answering(status: unknown): { api: KubeApi; asked: KubeRequest[] } {
 const ALICE: User = { username: 'alice', uid: '7', groups: ['ops'], extra: { scopes: ['read'] } }
 
 const TOKENS: [string, unknown, User | null][] = [
-  ['a known token', { authenticated: true, user: ALICE }, ALICE],
+  ['returns the user of a valid token', { authenticated: true, user: ALICE }, ALICE],
   [
-    'only a name',
+    'defaults the user fields other than the name',
     { authenticated: true, user: { username: 'bob' } },
     { username: 'bob', uid: '', groups: [], extra: {} },
   ],
-  ['an unknown token', { authenticated: false, error: 'expired' }, null],
-  ['no word on it', {}, null],
-  ['no status at all', undefined, null],
-  ['authenticated, but nobody', { authenticated: true }, null],
-  ['a word that is not true', { authenticated: 'true', user: ALICE }, null],
+  ['returns null for a rejected token', { authenticated: false, error: 'expired' }, null],
+  ['returns null for an empty status', {}, null],
+  ['returns null for a missing status', undefined, null],
+  ['returns null for an authenticated status without a user', { authenticated: true }, null],
+  ['returns null if authenticated is not the boolean true', { authenticated: 'true', user: ALICE }, null],
 ]
 for (const [name, status, expected] of TOKENS) {
-  test(`TokenReview: ${name}`, async () => {
+  test(`reviewToken ${name}`, async () => {
     const { api, asked } = answering(status)
     assert.deepEqual(await reviewToken(api, 'secret'), expected)
     const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenReview', spec: { token: 'secret' } }
@@ -46,17 +46,17 @@ const ANSWERS: [string, unknown, boolean][] = [
   ['allowed', { allowed: true }, true],
   ['not allowed', { allowed: false }, false],
   ['allowed by one authorizer, denied by another', { allowed: true, denied: true }, false],
-  ['nothing said', {}, false],
+  ['empty', {}, false],
   ['null', null, false],
 ]
 for (const [name, status, expected] of ANSWERS) {
-  test(`access reviews: ${name}`, async () => {
+  test(`reviewAccess interprets a SubjectAccessReview status that is ${name}`, async () => {
     const access: Access = { verb: 'get', path: '/metrics' }
     assert.equal(await reviewAccess(answering(status).api, ALICE, access), expected)
   })
 }
 
-test('access reviews: what is asked', async () => {
+test('reviewAccess posts a SubjectAccessReview with the user and nonResourceAttributes', async () => {
   const { api, asked } = answering({ allowed: true })
   await reviewAccess(api, ALICE, { verb: 'get', path: '/metrics' })
   const { username: user, uid, groups, extra } = ALICE

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Asks the API server whose token this is, and what this user may do. */
+/** Delegated authentication and authorization through the TokenReview and SubjectAccessReview APIs. */
 import { type Fields, fieldAt, fieldsOf } from '../lib/unchecked.ts'
 import type { KubeApi } from './api.ts'
 
-/** The user of a token, as the API server describes it. */
+/** The authenticated user of a bearer token, as returned by a TokenReview. */
 export type User = Readonly<{
   username: string
   uid: string
@@ -11,13 +11,16 @@ export type User = Readonly<{
   extra: Readonly<Record<string, readonly string[]>>
 }>
 
-/** A verb on a path that is not a resource, such as `get` on `/metrics`. */
+/** A verb on a non-resource URL, such as `get` on `/metrics`, to authorize with a SubjectAccessReview. */
 export type Access = Readonly<{ verb: string; path: string }>
 
 const TOKEN_REVIEWS = '/apis/authentication.k8s.io/v1/tokenreviews'
 const ACCESS_REVIEWS = '/apis/authorization.k8s.io/v1/subjectaccessreviews'
 
-/** TokenReview: returns the user; null if the token is not from this cluster. Throws KubeFault without answer. */
+/**
+ * Authenticates a bearer token with a TokenReview. Returns the user, or null if the cluster does not accept the token.
+ * Throws KubeError if the request fails.
+ */
 export async function reviewToken(api: KubeApi, token: string): Promise<User | null> {
   const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenReview', spec: { token } }
   const status = statusOf(await api.request({ method: 'POST', path: TOKEN_REVIEWS, body }))
@@ -32,7 +35,10 @@ export async function reviewToken(api: KubeApi, token: string): Promise<User | n
   }
 }
 
-/** SubjectAccessReview: returns whether the user may do it. Throws KubeFault. */
+/**
+ * Reports whether a SubjectAccessReview allows the user to access a non-resource URL. Throws KubeError if the request
+ * fails.
+ */
 export async function reviewAccess(api: KubeApi, user: User, access: Access): Promise<boolean> {
   const { username, uid, groups, extra } = user
   const spec = { user: username, uid, groups, extra, nonResourceAttributes: access }

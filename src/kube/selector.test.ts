@@ -22,7 +22,7 @@ for (const [selector, expected] of SELECTORS) {
   test(selector, () => assert.equal(fieldFilter(selector)(OBJECT), expected))
 }
 for (const object of [null, 'x', [], { spec: null }]) {
-  test(`nothing is selected of ${JSON.stringify(object)}`, () => {
+  test(`compileFieldSelector does not match the malformed object ${JSON.stringify(object)}`, () => {
     assert.equal(fieldFilter('spec.type=LoadBalancer')(object), false)
   })
 }

@@ -49,14 +49,14 @@ const state: StatusWrite = {
 }
 const EVENT = { object: web.object, type: 'Normal', reason: 'IPAllocated', message: 'Assigned IP', uid: 'u' } as const
 
-test('annotations alone leave the status as it is', async () => {
+test('KubeStatusWriter leaves the status untouched when writing only annotations', async () => {
   const { api, sink } = rig([{}])
   const annotations = { 'fleet.metallb.io/rank': null }
   await sink.writeStatus({ object: web.object, status: {}, annotations })
   assert.deepEqual(api.requests[0]?.body, { metadata: { annotations } })
 })
 
-test('a Service: one merge patch with version, annotation and status', async () => {
+test("KubeStatusWriter writes a Service's resourceVersion, annotation and status in one merge patch", async () => {
   const { api, sink, wrote } = rig([{ metadata: { resourceVersion: '8' } }])
   assert.deepEqual(await sink.writeStatus(web), { type: 'written', resourceVersion: '8' })
   assert.deepEqual(wrote, ['Service/default/web 8'])
@@ -70,7 +70,7 @@ test('a Service: one merge patch with version, annotation and status', async () 
   ])
 })
 
-test('what a cleared Service lacks is taken away by name', async () => {
+test('KubeStatusWriter sets ingress and conditions to null when clearing a Service status', async () => {
   const { api, sink } = rig()
   await sink.writeStatus({ ...web, status: { loadBalancer: {}, conditions: [] } })
   assert.deepEqual(Reflect.get(Object(api.requests[0]?.body), 'status'), {
@@ -84,18 +84,18 @@ const OUTCOMES = [
   ['conflict', 'outdated'],
 ] as const
 for (const [code, type] of OUTCOMES) {
-  test(`${code} is no fault: ${type}`, async () => {
+  test(`KubeStatusWriter maps the error ${code} to the outcome ${type}`, async () => {
     const { sink } = rig([refused(code)])
     assert.deepEqual(await sink.writeStatus(web), { type })
   })
 }
 
-test('every other refusal is the caller’s to retry', async () => {
+test('KubeStatusWriter rethrows other API errors for the caller to retry', async () => {
   const { sink } = rig([refused('unavailable')])
   await assert.rejects(sink.writeStatus(web), { kind: { code: 'unavailable', status: 503, retryAfterMs: null } })
 })
 
-test('without the lease nothing is sent', async () => {
+test('KubeStatusWriter sends nothing without the Lease', async () => {
   const { api, sink, state: rights } = rig()
   rights.mayWrite = false
   await assert.rejects(sink.writeStatus(web), { kind: { code: 'notLeading' } })
@@ -103,18 +103,18 @@ test('without the lease nothing is sent', async () => {
   assert.deepEqual(api.requests, [])
 })
 
-test('Retry-After holds back all writes of that kind, and the lease is asked for after the pause', async () => {
+test('KubeStatusWriter delays all writes of a kind after Retry-After and checks the Lease after the delay', async () => {
   const { api, sink, waits, state: rights } = rig([refused('throttled', 3000)])
   await assert.rejects(sink.writeStatus(web))
   await sink.writeEvent(EVENT)
-  assert.deepEqual(waits, [], 'events are another kind')
+  assert.deepEqual(waits, [], 'Events are a different kind and are not delayed')
   const late = sink.writeStatus(web)
   rights.mayWrite = false
   await assert.rejects(late, { kind: { code: 'notLeading' } })
   assert.deepEqual([waits, api.requests.length], [[3000], 2])
 })
 
-test('a ConfigurationState is applied; where there is none, it is made with labels and owner', async () => {
+test('KubeStatusWriter creates a missing ConfigurationState with labels and owner before applying its status', async () => {
   const { api, sink } = rig([refused('notFound'), {}, { metadata: { resourceVersion: '3' } }])
   assert.deepEqual(await sink.writeStatus(state), { type: 'written', resourceVersion: '3' })
   assert.deepEqual(

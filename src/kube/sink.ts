@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes results to a cluster. The address, condition and annotation of a Service are written in one merge patch on its
- * status subresource, with the resourceVersion that they are based on. If the object has changed since then, for
- * example by a paused leader, the API server refuses the write, and nothing is overwritten.
+ * Writes statuses and Events to the API server. The address, condition and annotation of a Service are written in one
+ * merge patch on its status subresource, together with the resourceVersion they are based on. If the object has changed
+ * since then, for example by a paused leader, the API server rejects the write and nothing is overwritten.
  *
- *   Service             PATCH services/NAME/status             merge patch; strategic if the status is too large to keep
+ *   Service             PATCH services/NAME/status             merge patch; strategic if the status was truncated
  *   IPAddressPool       PATCH ipaddresspools/NAME/status       merge patch
  *   BGPPeer             PATCH bgppeers/NAME/status             merge patch
  *   GlobalService       PATCH globalservices/NAME/status       merge patch
- *   ConfigurationState  PATCH configurationstates/NAME/status  server-side apply; POST where there is none yet
- *   AddressReservation  PATCH addressreservations/NAME         merge patch; a note: server-side apply, or DELETE
- *   events              POST, then PATCH for repetitions       events.ts
+ *   ConfigurationState  PATCH configurationstates/NAME/status  server-side apply; POST if it does not exist
+ *   AddressReservation  PATCH addressreservations/NAME         merge patch; retention record: apply or DELETE
+ *   Event               POST, then PATCH for repetitions       see event-recorder.ts
  */
 import { type Clock, sleep } from '../lib/clock.ts'
 import { Fault } from '../lib/fault.ts'
@@ -38,27 +38,33 @@ import {
   SERVICES,
 } from './resource.ts'
 
-/** An entry of metadata.ownerReferences. When the owner is deleted, the API server deletes the object. */
+/** An entry of metadata.ownerReferences. Kubernetes garbage-collects the object when its owner is deleted. */
 export type Owner = Readonly<{ apiVersion: string; kind: string; name: string; uid: string }>
 
 export type SinkOptions = Readonly<{
   api: KubeApi
-  /** Gets the version that each of our writes created, so that the source recognizes our own changes. */
+  /** Receives the resourceVersion of each successful write, so that the informers can drop older events. */
   versions: Readonly<{ wrote(key: string, resourceVersion: string): void }>
-  /** Checked right before each request. While it returns false, nothing is sent, and writes throw Fault. */
+  /**
+   * Reports whether this replica may write. It is checked immediately before each request; if it returns false, nothing
+   * is sent and the write throws OperationalError `notLeading`.
+   */
   mayWrite(): boolean
   clock: Clock
   component: 'controller' | 'speaker' | 'fleet'
-  /** Name of a speaker's node. */
+  /** Name of the node, for a speaker. */
   nodeName?: string
-  /** Our own Pod; null as long as it is unknown. */
+  /** Returns a reference to this process's Pod, or null while it is unknown. */
   owner(): Owner | null
 }>
 
-/** We do not hold the Lease, or are not sure of it. */
+/**
+ * Error details of a write that was not sent because this replica does not hold the Lease or is past its renew
+ * deadline.
+ */
 export type SinkFaultKind = Readonly<{ code: 'notLeading' }>
 
-/** Upper limit for the pause that one Retry-After can cause. */
+/** Upper limit of the delay that one Retry-After header can cause. */
 const MAX_RETRY_AFTER_MS = 60_000
 const RESOURCES: Readonly<Record<string, Resource>> = Object.fromEntries(
   [SERVICES, IP_ADDRESS_POOLS, BGP_PEERS, GLOBAL_SERVICES, CONFIGURATION_STATES].map((resource) => [
@@ -66,20 +72,24 @@ const RESOURCES: Readonly<Record<string, Resource>> = Object.fromEntries(
     resource,
   ]),
 )
-/** The same as MetalLB's, so that after a switch-over no other manager owns our fields. */
+/**
+ * Field manager names for server-side apply. They match MetalLB's, so that no other manager owns these fields after a
+ * migration.
+ */
 const FIELD_MANAGERS = { controller: 'poolReconciler', speaker: 'configReconciler', fleet: 'fleetController' }
 
-/** Opens the sink. Its writes throw KubeFault or SinkFaultKind if they failed. */
+/** Creates the writer for statuses and Events. Failed writes throw KubeError, or OperationalError `notLeading`. */
 export function openSink(options: SinkOptions): KubeSink {
   return new KubeSink(options)
 }
 
+/** Writes statuses and Events to the API server, subject to leadership and Retry-After. */
 export class KubeSink implements ObjectSink {
   readonly #options: SinkOptions
   readonly #events: EventRecorder
-  /** Kind → end of the pause that the API server requested for it, on the monotonic clock. */
+  /** Maps a kind to the monotonic time until which its writes are throttled by Retry-After. */
   readonly #silentUntilMs = new Map<string, number>()
-  /** Status writes that are not answered yet. */
+  /** Status writes that are still awaiting a response. */
   readonly #underWay = new Set<Promise<unknown>>()
 
   constructor(options: SinkOptions) {
@@ -111,7 +121,7 @@ export class KubeSink implements ObjectSink {
     return this.#events.write(event)
   }
 
-  /** Resolves when no status write that was sent before can take effect any more. */
+  /** Resolves when all status writes sent so far have succeeded or failed. */
   async landed(): Promise<void> {
     await Promise.allSettled(this.#underWay)
   }
@@ -150,7 +160,10 @@ export class KubeSink implements ObjectSink {
     })
   }
 
-  /** A definition that somebody installs apart from the chart may be older, and then refuses the fields that it lacks. */
+  /**
+   * Applies a ConfigurationState status, falling back to MetalLB's fields. A CRD installed separately from the chart
+   * may be older and reject fields that it does not declare.
+   */
   async #applyKnown(write: StatusWrite): Promise<unknown> {
     try {
       return await this.#applyState(write)
@@ -171,7 +184,10 @@ export class KubeSink implements ObjectSink {
     }
   }
 
-  /** Only we write this object. So it is created if it is missing, and our status replaces the old one. */
+  /**
+   * Applies a ConfigurationState status, creating the object if it is missing. This component is the only writer, so
+   * the old status is replaced.
+   */
   async #applyState(write: StatusWrite): Promise<unknown> {
     const { name, namespace } = write.object
     const apply: KubeRequest = {
@@ -212,7 +228,7 @@ export class KubeSink implements ObjectSink {
     }
   }
 
-  /** Sends all requests. Waits while the API server wants a pause, and checks the right to write last. */
+  /** Sends a write request. Waits out any Retry-After for the kind first, and checks leadership last. */
   async #send(kind: string, request: KubeRequest): Promise<unknown> {
     const { api, clock, mayWrite } = this.#options
     for (let leftMs = this.#silentMs(kind); leftMs > 0; leftMs = this.#silentMs(kind)) {
@@ -238,8 +254,8 @@ export class KubeSink implements ObjectSink {
   }
 
   /**
-   * Retry-After applies to all our requests for this kind, not only to the one that got the answer. Other kinds
-   * continue, because a CRD whose storage is not ready also answers 429.
+   * Throttles all requests for a kind after a Retry-After, not only the one that received it. Other kinds are not
+   * affected, because a single CRD whose storage is not ready also causes a 429.
    */
   #heed(kind: string, retryAfterMs: number): void {
     const untilMs = this.#options.clock.monotonicMs() + Math.min(retryAfterMs, MAX_RETRY_AFTER_MS)
@@ -248,21 +264,24 @@ export class KubeSink implements ObjectSink {
 }
 
 function statusPath({ object: { kind, namespace, name } }: StatusWrite): string {
-  // The kind has no subresource, so that one request creates a note with its status.
+  // This kind has no status subresource, so that one request can create a retention record with its status.
   if (kind === RESERVATION) return pathOf(ADDRESS_RESERVATIONS, { namespace, name })
   const resource = RESOURCES[kind]
   if (!resource) throw new TypeError(`nobody writes the status of a ${kind} here`)
   return pathOf(resource, { namespace, name, subresource: 'status' })
 }
 
-/** An empty status stays as it is: only annotations are written. */
+/** Returns the `status` part of a patch. An empty status is omitted, so that only annotations are written. */
 function statusIn({ object, status, ownedConditions }: StatusWrite): Readonly<Record<string, unknown>> {
   if (Object.keys(status).length === 0) return {}
   if (ownedConditions) return { status: mergeConditions(status, ownedConditions) }
   return { status: object.kind === 'Service' ? replacing(status) : status }
 }
 
-/** A strategic merge patch merges conditions by their type, so those of other programs stay without being sent. */
+/**
+ * Builds the status for a strategic merge patch. It merges conditions by type, so those of other controllers are
+ * preserved without being sent.
+ */
 function mergeConditions(status: StatusWrite['status'], owned: readonly string[]): Readonly<Record<string, unknown>> {
   const conditions = owned.map(
     (type) => listAt(status, 'conditions').find((one) => textAt(one, 'type') === type) ?? { type, $patch: 'delete' },
@@ -270,7 +289,10 @@ function mergeConditions(status: StatusWrite['status'], owned: readonly string[]
   return { ...('loadBalancer' in status && replacing(status)), conditions }
 }
 
-/** A merge patch keeps fields that it does not name, so the missing parts of the new status are removed by name. */
+/**
+ * Builds a Service status for a merge patch. Absent fields are set to null explicitly, because a merge patch keeps
+ * fields that it omits.
+ */
 function replacing(status: StatusWrite['status']): Readonly<Record<string, unknown>> {
   const { loadBalancer, conditions, ...others } = status
   const hasIngress = fieldAt(loadBalancer, 'ingress') !== undefined

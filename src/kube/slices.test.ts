@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Slices } from './slices.ts'
 
-/** Works in steps of one millisecond, and returns the turn of the event loop in which each step ran. */
+/** Busy-waits in steps of one millisecond, and returns the event loop iteration in which each step ran. */
 async function work(slices: Slices, steps: number, turn: () => number): Promise<number[]> {
   const turns: number[] = []
   for (let step = 0; step < steps; step++) {
@@ -14,7 +14,7 @@ async function work(slices: Slices, steps: number, turn: () => number): Promise<
   return turns
 }
 
-test('several workers together take one slice of each turn, and all come to their end', async () => {
+test('TimeSlicer limits concurrent tasks to one shared slice per event loop iteration and lets all of them finish', async () => {
   const slices = new Slices()
   let turn = 0
   let next = setImmediate(function count() {
@@ -28,11 +28,11 @@ test('several workers together take one slice of each turn, and all come to thei
     [30, 30, 5],
   )
   const perTurn = Object.values(Object.groupBy(all.flat(), (at) => at)).map((steps) => steps?.length ?? 0)
-  // The first turn has one step of each worker before the end of the slice is noticed.
-  assert(Math.max(...perTurn) <= 8 + all.length, `${Math.max(...perTurn)} ms in one turn`)
+  // In the first iteration, each task runs one step before it notices that the slice is used up.
+  assert(Math.max(...perTurn) <= 8 + all.length, `${Math.max(...perTurn)} ms in one event loop iteration`)
 })
 
-test('a little work never rests', async () => {
+test('TimeSlicer does not interrupt short work', async () => {
   const slices = new Slices()
   assert.equal(slices.isOver, false)
   await new Promise(setImmediate)

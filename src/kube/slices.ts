@@ -2,21 +2,21 @@
 import { computeTimeSliceDeadline } from '../lib/time-slice.ts'
 
 /**
- * Divides long work of several promises, so that all of it together takes one slice of each turn of the event loop. A
- * worker checks `isOver` between two steps, and then awaits `nextTurn`.
+ * Cooperative time slicing: limits the long-running work of several async tasks to one shared slice per event loop
+ * iteration. A task checks `isExhausted` between steps and, if it is true, awaits `waitForNextSlice`.
  */
 export class Slices {
   #endMs = 0
   readonly #resting: (() => void)[] = []
   #turning = false
 
-  /** Whether the slice of this turn is used up. */
+  /** Whether the time slice of the current event loop iteration is used up. */
   get isOver(): boolean {
     if (!this.#turning) this.#beginTurn()
     return performance.now() >= this.#endMs
   }
 
-  /** Resolves in a turn that has time left; one waiting worker continues per turn. */
+  /** Resolves in a later event loop iteration with a fresh time slice. One waiting task resumes per iteration. */
   nextTurn(): Promise<void> {
     return new Promise((resolve) => this.#resting.push(resolve))
   }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The API server as a source of objects. Each resource has its own follower (follower.ts); this file joins them. */
+/**
+ * Informers for a set of Kubernetes resources. Each resource has its own reflector (see reflector.ts); this file merges
+ * their events into one stream and tracks whether the API server is reachable.
+ */
 
 import assert from 'node:assert/strict'
 import type { Clock } from '../lib/clock.ts'
@@ -25,7 +28,7 @@ import type { Versions } from './versions.ts'
 
 export type { WatchedResource } from './follower.ts'
 
-/** `sinceMs` is on the wall clock. */
+/** Whether the API server is reachable and, if not, the wall-clock time at which the outage began. */
 type Connection = Readonly<{ up: true }> | Readonly<{ up: false; sinceMs: number }>
 
 export type SourceOptions = Readonly<{
@@ -34,26 +37,29 @@ export type SourceOptions = Readonly<{
   versions: Versions
   log: Log
   clock: Clock
-  /** Returns 0 ≤ x < 1, for jitter. */
+  /** Returns a random number in [0, 1), used for jitter. */
   random(): number
 }>
 
 export interface KubeSource extends ObjectSource {
-  /** Down: nothing can be read now. The objects that were read before stay in use. */
+  /** State of the API server connection. While it is down, the cached objects stay in use. */
   readonly connection: Connection
-  /** Resolves as soon as the API server answers, for requests that are not urgent. */
+  /** Resolves as soon as the API server is reachable. Use it to defer requests that are not urgent. */
   answers(): Promise<void>
 }
 
 /**
- * Opens a source, which sends nothing before `start`. `start` resolves when every resource has been listed, however
- * long the API server is unavailable. `refresh` waits for that, too; before `start`, the first lists fulfil it.
+ * Creates informers for the given resources; no request is sent before `start`. `start` resolves when every resource
+ * has been listed, and waits indefinitely while the API server is unavailable. So does `refresh`, which the initial
+ * lists satisfy if it is called before `start`.
  */
 export function openSource(options: SourceOptions): KubeSource {
   return new Source(options)
 }
 
-/** Tenants can change oversized objects at any rate, so the log names at most one in this time. */
+/**
+ * Minimum interval between warnings about truncated objects, because tenants can update oversized objects at any rate.
+ */
 const TRUNCATION_LOG_INTERVAL_MS = 10_000
 
 class Source implements KubeSource {
@@ -123,7 +129,7 @@ class Source implements KubeSource {
     await Promise.all([...this.#followers.map((follower) => follower.refresh()), this.#told.promise])
   }
 
-  /** Objects from an API server have no file. */
+  /** Returns the problem unchanged, because objects from the API server have no file position. */
   locate(problem: Problem): Problem {
     return problem
   }
@@ -156,7 +162,7 @@ class Source implements KubeSource {
     if (this.#connection.up) return
     const { log, clock } = this.#options
     const seconds = Math.round((clock.wallMs() - this.#connection.sinceMs) / 1000)
-    // That it answers at the start is no news.
+    // The first connection at startup is not worth logging.
     if (this.#saidAway) log.info('the API server answers', { details: { awaySeconds: seconds } })
     this.#saidAway = false
     this.#connection = { up: true }

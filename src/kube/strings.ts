@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** With more different texts, sharing is not worth the memory. Then all are forgotten, and it starts again. */
+/** Maximum number of interned strings. Beyond it, interning is not worth the memory, and the table is cleared. */
 const MAX_TEXTS = 4096
-/** Longer texts rarely repeat. */
+/** Maximum length of an interned string. Longer strings rarely repeat. */
 const MAX_LENGTH = 128
 
 /**
- * Keeps one copy of texts that occur in thousands of objects: JSON.parse creates a new string for each one longer than
- * ten characters. Property names do not need this, because V8 shares them itself.
+ * Interns strings that occur in thousands of objects, because JSON.parse allocates a new copy of each string longer
+ * than ten characters. Property names do not need this, because V8 interns them itself.
  */
 export class Strings {
   readonly #known = new Map<string, string>()
 
-  /** Returns the shared copy of a text. Any other value is returned unchanged. */
+  /** Returns the interned copy of a string. Any other value is returned unchanged. */
   share<T>(value: T): T
   share(value: unknown): unknown {
     if (typeof value !== 'string' || value.length > MAX_LENGTH) return value

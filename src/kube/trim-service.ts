@@ -1,22 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The parts of a Service and of an EndpointSlice that are kept. Tenants write both kinds, so every field is bounded. */
+/**
+ * Cache transforms for Services and EndpointSlices. Tenants write both kinds, so every cached field is bounded in size.
+ */
 import { MOST_EXTERNAL_IPS } from '../lib/object.ts'
 import { type Fields, fieldAt, isRecord, textAt } from '../lib/unchecked.ts'
 import { copyString, type Limiter, measureJson } from './limiter.ts'
 
 type FieldTrimmers = Readonly<Record<string, (value: unknown, limiter: Limiter) => unknown>>
 
-/** A DNS subdomain (RFC 1123), such as the name of a Node. */
+/** Maximum length of a DNS subdomain (RFC 1123), such as a Node name. */
 const MAX_NAME_CHARS = 253
-/** A DNS subdomain, a slash and 63 characters. */
+/** Maximum length of loadBalancerClass: a DNS subdomain, a slash and 63 characters. */
 const MAX_CLASS_CHARS = 317
-/** Kubernetes allows one cluster IP of each family. A third one is kept, so that an invalid list stays invalid. */
+/**
+ * Maximum number of cached entries of a per-family list. Kubernetes allows two; a third is kept so that an invalid list
+ * stays invalid.
+ */
 const MAX_FAMILIES = 3
 
 const scalar = (value: unknown, limiter: Limiter) => limiter.scalar(value)
 const perFamily = (value: unknown, limiter: Limiter) => limiter.list(value, MAX_FAMILIES)
 
-/** Any other field of the spec is dropped, including those of future Kubernetes releases. */
+/** The cached fields of a Service spec. All other fields are dropped, including those of future Kubernetes releases. */
 const SERVICE_SPEC: FieldTrimmers = {
   type: scalar,
   clusterIP: scalar,
@@ -28,7 +33,7 @@ const SERVICE_SPEC: FieldTrimmers = {
   loadBalancerIP: scalar,
   loadBalancerClass: (value, limiter) => limiter.scalar(value, MAX_CLASS_CHARS),
   externalIPs: (value, limiter) => limiter.list(value, MOST_EXTERNAL_IPS),
-  // The ranges are an allowlist, so the first ones admit fewer clients than all of them, and never more.
+  // The ranges are an allowlist, so truncating them can only admit fewer clients, never more.
   loadBalancerSourceRanges: (value, limiter) =>
     limiter.list(value, 'spec.loadBalancerSourceRanges', (range) => limiter.scalar(stripPadding(range))),
   selector: trimSelector,
@@ -38,7 +43,7 @@ const SERVICE_SPEC: FieldTrimmers = {
 
 const SERVICE_STATUS: FieldTrimmers = { loadBalancer: trimLoadBalancer, conditions: trimConditions }
 
-/** Returns `spec` and `status` of a Service. */
+/** Returns the `spec` and `status` of a Service, reduced to the cached fields and bounded in size. */
 export function trimService({ spec, status }: Fields, limiter: Limiter): Fields {
   return {
     spec: trimFields(spec, SERVICE_SPEC, limiter),
@@ -52,7 +57,7 @@ function trimFields(section: unknown, trimmers: FieldTrimmers, limiter: Limiter)
   return Object.fromEntries(known.map((key) => [key, trimmers[key]?.(section[key], limiter)]))
 }
 
-/** The API server accepts any amount of white space around a source range. */
+/** Trims whitespace from a source range, because the API server accepts any amount of it. */
 function stripPadding(range: unknown): unknown {
   return typeof range === 'string' && range.trim() !== range ? copyString(range.trim()) : range
 }
@@ -72,7 +77,10 @@ function isOurs(condition: unknown): boolean {
   return textAt(condition, 'type').startsWith('metallb.io/')
 }
 
-/** The conditions of other programs are kept, because the controller writes them back together with ours. */
+/**
+ * Bounds the conditions of a Service. Those of other controllers are kept, because they are written back together with
+ * MetalLB's.
+ */
 function trimConditions(conditions: unknown, limiter: Limiter): unknown {
   if (!Array.isArray(conditions)) return limiter.scalar(conditions)
   const chosen = limiter.choose<unknown>('status.conditions', conditions, { measure: measureJson, isOurs })
@@ -87,9 +95,9 @@ function shareValues(entries: readonly (readonly [string, unknown])[], { strings
 const SOME_ADDRESS: readonly string[] = Object.freeze([''])
 
 /**
- * Keeps the node and the conditions of each endpoint. Only whether it has an address matters, not which one, so that the
- * result stays the same when Pods are replaced. An endpoint whose node name exceeds the limit is kept without a node, so
- * externalTrafficPolicy Local sends no traffic to it.
+ * Reduces an EndpointSlice to the node name and conditions of each endpoint. Addresses are replaced by a placeholder,
+ * because only their presence matters and the result then stays equal when Pods are replaced. An endpoint whose node
+ * name exceeds the limit is kept without a node, so externalTrafficPolicy Local sends no traffic to it.
  */
 export function trimEndpointSlice({ endpoints }: Fields, limiter: Limiter): Fields {
   const nodes = new Set<unknown>()
@@ -117,7 +125,10 @@ export function trimEndpointSlice({ endpoints }: Fields, limiter: Limiter): Fiel
 const ENDPOINT_CONDITIONS = ['ready', 'serving', 'terminating']
 const SHARED_CONDITIONS = new Map<string, unknown>()
 
-/** There are at most 27 valid combinations, and each is stored once. */
+/**
+ * Returns a shared object for the conditions of an endpoint. There are at most 27 valid combinations, and each is
+ * stored once.
+ */
 function shareConditions(conditions: unknown, limiter: Limiter): unknown {
   if (!isRecord(conditions)) return limiter.scalar(conditions)
   const values = ENDPOINT_CONDITIONS.map((name) => conditions[name])

@@ -167,10 +167,11 @@ const KINDS: [Resource, object, object][] = [
   ],
 ]
 for (const [resource, object, expected] of KINDS) {
-  test(`what is kept of a ${resource.kind}`, () => assert.deepEqual(new Trimmer(resource).trim(object), expected))
+  test(`ObjectTrimmer keeps only the needed fields of a ${resource.kind}`, () =>
+    assert.deepEqual(new Trimmer(resource).trim(object), expected))
 }
 
-test('annotations of 250 kB: the short ones are kept, as ours are', () => {
+test('ObjectTrimmer keeps the short and MetalLB annotations out of 250 kB of annotations', () => {
   const ours = { 'metallb.io/address-pool': 'gold', 'external-dns.kubernetes.io/hostname': 'web.example.com' }
   const many = Object.fromEntries(Array.from({ length: 250 }, (_, at) => [`a${at}`, 'x'.repeat(500)]))
   const trimmed = new Trimmer(SERVICES).trim({
@@ -182,7 +183,7 @@ test('annotations of 250 kB: the short ones are kept, as ours are', () => {
   assert.ok(JSON.stringify(annotations).length < 10_000)
 })
 
-test('what is kept of a Node that is cordoned and drained', () => {
+test('ObjectTrimmer keeps unschedulable and the drain annotation of a cordoned Node', () => {
   const annotations = { 'metallb.io/drain': 'new kernel', 'flannel.alpha.coreos.com/public-ip': '10.0.0.1' }
   const metadata = { ...META, namespace: undefined, annotations }
   assert.deepEqual(new Trimmer(NODES).trim({ metadata, spec: { unschedulable: true }, status: {} }), {
@@ -194,7 +195,7 @@ test('what is kept of a Node that is cordoned and drained', () => {
   })
 })
 
-test('what is kept of a Node that is leaving', () => {
+test('ObjectTrimmer keeps the deletionTimestamp, taint keys and not-ready reason of a terminating Node', () => {
   const metadata = { ...META, namespace: undefined, deletionTimestamp: '2026-01-02T00:00:00Z' }
   const spec = {
     podCIDR: 'x',
@@ -223,17 +224,18 @@ const NAMELESS = [
   { metadata: { name: 7 } },
 ]
 for (const object of NAMELESS) {
-  test(`${JSON.stringify(object)} is no object`, () => assert.equal(new Trimmer(SERVICES).trim(object), null))
+  test(`ObjectTrimmer returns null for ${JSON.stringify(object)}, which has no valid name`, () =>
+    assert.equal(new Trimmer(SERVICES).trim(object), null))
 }
 
-test('fields of the wrong type are handed on for the model to complain about', () => {
+test('ObjectTrimmer preserves fields of the wrong type so that the parser can report them', () => {
   const object = { metadata: { name: 'x', labels: { a: 7, b: 'c' } }, spec: { ports: 'x', type: 7 }, status: 'y' }
   const trimmed = new Trimmer(SERVICES).trim(object)
   assert.deepEqual([trimmed?.['spec'], trimmed?.['status']], [{ type: 7, ports: 'x' }, 'y'])
   assert.deepEqual(trimmed?.metadata.labels, { b: 'c' })
 })
 
-test('a key that JavaScript knows is a key like any other', () => {
+test('ObjectTrimmer treats __proto__ and constructor as ordinary label keys', () => {
   const metadata = JSON.parse(
     '{"name":"x","labels":{"__proto__":"a","constructor":"b"},"annotations":{"__proto__":"c"}}',
   )
@@ -247,7 +249,7 @@ test('a key that JavaScript knows is a key like any other', () => {
 
 const FIELD_NAMES = ['spec', 'status', 'endpoints', 'conditions', 'addresses', 'ports', 'selector', 'data', 'nodeName']
 
-test('whatever is sent, an object with a name is trimmed to one with metadata in full', () => {
+test('ObjectTrimmer returns well-formed metadata for any input that has a name', () => {
   const anything = fc.oneof(
     fc.jsonValue({ maxDepth: 3 }),
     fc.dictionary(fc.constantFrom(...FIELD_NAMES), fc.jsonValue()),
@@ -273,7 +275,7 @@ test('whatever is sent, an object with a name is trimmed to one with metadata in
   )
 })
 
-test('of the externalIPs of a Service, the first 16 are kept', () => {
+test('ObjectTrimmer keeps the first 16 externalIPs of a Service', () => {
   const externalIPs = Array.from({ length: 200 }, (_, at) => `192.0.2.${at}`)
   const kept = new Trimmer(SERVICES).trim({ metadata: META, spec: { externalIPs } })
   assert.deepEqual(kept?.spec, { externalIPs: externalIPs.slice(0, 16) })

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reduces an object from the API server to the parts that controller and speaker read. Ten thousand Services with their
- * EndpointSlices are kept in memory, so the rest is dropped here: mostly managedFields, kubectl's copy of the last
- * applied object, and the addresses of Pods.
+ * Cache transform: reduces an API object to the fields that the controller and speaker read. The cache may hold ten
+ * thousand Services with their EndpointSlices, so everything else is dropped, mostly managedFields, kubectl's
+ * last-applied annotation and Pod addresses.
  *
- * What is kept of the kinds that tenants write is bounded in every field (`lib/object-limits.ts`).
+ * For kinds that tenants can write, every cached field is bounded in size (`lib/object-limits.ts`).
  *
- * Nothing is validated here. A field of the wrong type is kept, and the model reports it with its name.
+ * Nothing is validated here. A field of the wrong type is kept so that the parser can report it by name.
  */
 
 import { type KubeObject, type ObjectMeta, REPLACES } from '../lib/object.ts'
@@ -18,12 +18,15 @@ import { trimEndpointSlice, trimService } from './trim-service.ts'
 
 type Sections = (object: Fields, limiter: Limiter) => Fields
 
-/** kubectl's copy of the whole object, as large as the object itself. */
+/** Annotation in which kubectl stores a copy of the whole object, doubling its size. */
 const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration'
 const SERVICE_NAME = 'kubernetes.io/service-name'
 const NONE: Readonly<Record<string, string>> = Object.freeze({})
 
-/** The parts of each kind that are kept besides its metadata. Of any other kind, everything is kept. */
+/**
+ * Selects the cached top-level sections of each kind, in addition to metadata. Kinds outside metallb.io that are not
+ * listed are kept whole.
+ */
 const SECTIONS: Readonly<Record<string, Sections>> = {
   Service: trimService,
   EndpointSlice: trimEndpointSlice,
@@ -41,25 +44,31 @@ const SECTIONS: Readonly<Record<string, Sections>> = {
   GlobalService: trimGlobalService,
   AddressReservation: only('spec', 'status'),
 }
-/** Other kinds of metallb.io that users write; nobody reads their status. */
+/** Trimmer for the remaining metallb.io kinds, whose status is never read. */
 const SPEC_ONLY = only('spec')
 
-/** Of a Node, only annotations with this prefix are read. Network plugins write many others, and change them. */
+/** Prefix of the Node annotations that are cached. CNI plugins write many others and change them often. */
 const OURS = 'metallb.io/'
-/** Kinds whose annotations are read. Of Nodes and BGPPeers some are read; those of other kinds are dropped. */
+/** Kinds whose annotations are cached. Nodes and BGPPeers keep a subset, and all other kinds keep none. */
 const ANNOTATED: ReadonlySet<string> = new Set(['Service', 'Secret', 'GlobalService', 'IPAddressPool'])
-/** Annotations under metallb.io, its subdomains and the older prefix. They are the ones that decisions depend on. */
+/**
+ * Matches annotations under metallb.io, its subdomains and the legacy metallb.universe.tf prefix. Only these affect
+ * decisions.
+ */
 const OUR_ANNOTATION = /^(?:(?:[a-z]+\.)?metallb\.io|metallb\.universe\.tf)\//
-/** Kinds whose labels tenants can write. Nodes often have hundreds of labels, and only administrators and kubelets write them. */
+/**
+ * Kinds whose labels are limited because tenants can write them. Nodes are exempt: they often have hundreds of labels,
+ * and only administrators and kubelets write them.
+ */
 const WITH_LIMITED_LABELS: ReadonlySet<string> = new Set(['Service', 'Namespace', 'GlobalService', 'EndpointSlice'])
-/** Kinds without events. Events about an object need its uid. */
+/** Kinds whose uid is not cached. The uid is needed for Events, and none are recorded for these kinds. */
 const WITHOUT_IDENTITY: ReadonlySet<string> = new Set(['EndpointSlice', 'Namespace'])
 
 const POD_STATUS = ['phase', 'podIP', 'podIPs', 'hostIP', 'conditions']
-/** Conditions of Nodes that are read. The others change with every heartbeat. */
+/** Node condition types that are cached. The others are not read and change with every heartbeat. */
 const NODE_CONDITIONS: ReadonlySet<unknown> = new Set(['Ready', 'NetworkUnavailable'])
 
-/** Trims the objects of one resource. Use one for each watch. */
+/** Reduces the raw API objects of one resource to the fields that are cached. Use one instance per watched resource. */
 export class Trimmer {
   readonly #resource: Resource
   readonly #apiVersion: string
@@ -73,7 +82,10 @@ export class Trimmer {
     this.#sections = SECTIONS[kind] ?? (group === 'metallb.io' ? SPEC_ONLY : everything)
   }
 
-  /** Returns the parts that are kept; null if the object has no name, so that it is not from an API server. */
+  /**
+   * Returns the cached form of a raw API object, or null if it has no name and therefore cannot come from an API
+   * server.
+   */
   trim(object: unknown): KubeObject | null {
     const limiter = new Limiter(this.#strings)
     const metadata = this.#metadata(fieldsOf(fieldsOf(object)['metadata']), limiter)
@@ -85,7 +97,7 @@ export class Trimmer {
     return { apiVersion: this.#apiVersion, kind, metadata: marked, ...sections }
   }
 
-  /** Returns a deleted object of which only the name is known. */
+  /** Returns a placeholder for a deleted object of which only the namespace and name are known. */
   ghost(namespace: string, name: string): KubeObject {
     const { kind } = this.#resource
     return { apiVersion: this.#apiVersion, kind, metadata: { name, namespace, labels: NONE, annotations: NONE } }
@@ -127,14 +139,14 @@ export class Trimmer {
 
   #share(entries: readonly TextEntry[]): Readonly<Record<string, string>> {
     if (entries.length === 0) return NONE
-    // fromEntries creates own properties for any name, also for `__proto__`.
+    // Object.fromEntries creates an own property for any key, including `__proto__`.
     return Object.fromEntries(entries.map(([key, value]) => [key, this.#strings.share(value)]))
   }
 }
 
 type TextEntry = [key: string, value: string]
 
-/** Keeps only strings: no other value is valid in labels and annotations. */
+/** Returns the entries of a label or annotation map whose values are strings, the only valid type. */
 function listTexts(map: unknown): readonly TextEntry[] {
   return Object.entries(fieldsOf(map)).filter((entry): entry is TextEntry => typeof entry[1] === 'string')
 }
@@ -143,7 +155,10 @@ function isOurs([key]: TextEntry): boolean {
   return OUR_ANNOTATION.test(key)
 }
 
-/** A section that exceeds its limit is dropped whole. The parser then rejects the spec, and the status is written anew. */
+/**
+ * Trims a GlobalService. A section that exceeds its limit is dropped entirely; the parser then rejects the spec, or the
+ * status is rewritten.
+ */
 function trimGlobalService({ spec, status }: Fields, limiter: Limiter): Fields {
   const items = Math.max(listAt(spec, 'clusters').length, listAt(spec, 'hostnames').length)
   return {
@@ -157,7 +172,7 @@ function everything(object: Fields): Fields {
   return sections
 }
 
-/** Keeps the networks of Pods, and the names of taints, if there are any. */
+/** Reduces a Node spec to podCIDRs, taint keys and unschedulable. Returns undefined if none of them is set. */
 function nodeSpec(spec: unknown): unknown {
   if (!isRecord(spec)) return spec
   const { podCIDRs, taints, unschedulable } = spec
@@ -169,7 +184,7 @@ function nodeSpec(spec: unknown): unknown {
   }
 }
 
-/** Keeps the reason only if the node is not ready. */
+/** Reduces a Node condition to its type and status, plus the reason and message if the node is not ready. */
 function nodeCondition(condition: unknown): unknown {
   const isUnready = isRecord(condition) && condition['type'] === 'Ready' && condition['status'] === 'False'
   return pick(condition, isUnready ? ['type', 'status', 'reason', 'message'] : ['type', 'status'])

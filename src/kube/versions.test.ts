@@ -8,16 +8,24 @@ import { Versions } from './versions.ts'
 const KEY = 'Service/default/web'
 
 const STORIES: [string, (versions: Versions) => boolean, boolean][] = [
-  ['the first version of an object is news', (versions) => versions.saw(KEY, '7'), true],
-  ['the same version again is not older', (versions) => versions.saw(KEY, '7') && versions.saw(KEY, '7'), true],
-  ['an older one is', (versions) => versions.saw(KEY, '10') && versions.saw(KEY, '9'), false],
+  ['ResourceVersionTracker accepts the first version of an object', (versions) => versions.saw(KEY, '7'), true],
   [
-    'objects do not know of each other',
+    'ResourceVersionTracker accepts the same version again',
+    (versions) => versions.saw(KEY, '7') && versions.saw(KEY, '7'),
+    true,
+  ],
+  [
+    'ResourceVersionTracker rejects an older version',
+    (versions) => versions.saw(KEY, '10') && versions.saw(KEY, '9'),
+    false,
+  ],
+  [
+    'ResourceVersionTracker tracks each object independently',
     (versions) => versions.saw(KEY, '10') && versions.saw('Service/a/b', '9'),
     true,
   ],
   [
-    'what our own write was answered counts',
+    'ResourceVersionTracker rejects a version older than a local write',
     (versions) => {
       versions.saw(KEY, '10')
       versions.wrote(KEY, '12')
@@ -26,7 +34,7 @@ const STORIES: [string, (versions: Versions) => boolean, boolean][] = [
     false,
   ],
   [
-    'an answer that comes late takes nothing back',
+    'ResourceVersionTracker is not rolled back by a late write response',
     (versions) => {
       versions.saw(KEY, '10')
       versions.wrote(KEY, '8')
@@ -35,7 +43,7 @@ const STORIES: [string, (versions: Versions) => boolean, boolean][] = [
     false,
   ],
   [
-    'an object that comes back after its deletion starts anew',
+    'ResourceVersionTracker accepts any version of an object recreated after deletion',
     (versions) => {
       versions.saw(KEY, '10')
       versions.forget(KEY)
@@ -48,7 +56,7 @@ for (const [name, play, expected] of STORIES) {
   test(name, () => assert.equal(play(new Versions()), expected))
 }
 
-test('neither a deleted object nor one that nobody watches takes room', () => {
+test('ResourceVersionTracker stores nothing for writes to objects that are deleted or not watched', () => {
   const versions = new Versions()
   versions.wrote('ServiceL2Status/metallb-system/l2-x', '3')
   versions.saw(KEY, '10')
@@ -57,7 +65,7 @@ test('neither a deleted object nor one that nobody watches takes room', () => {
   assert.equal(versions.size, 0)
 })
 
-test('versions compare as the integers they are', () => {
+test('compareResourceVersions orders resourceVersions as arbitrarily large integers', () => {
   const version = fc.bigInt({ min: 0n, max: 2n ** 70n })
   fc.assert(
     fc.property(version, version, (a, b) => {

@@ -2,13 +2,17 @@
 import { compareVersions } from '../lib/object.ts'
 
 /**
- * The newest known version of each watched object, from a watch or from the answer to our own write. The source drops
- * older events, because they would undo newer knowledge, and the newer event is on its way.
+ * Tracks the latest resourceVersion of each watched object, as seen in a watch event or in the response to a local
+ * write. The informers drop older events, because they would overwrite newer state and the newer event is about to
+ * arrive.
  */
 export class Versions {
   readonly #newest = new Map<string, string>()
 
-  /** Takes an object's version from the API server; `key` is from `keyOf`. False: a newer one is known. */
+  /**
+   * Records an object's resourceVersion; `key` is its kind/namespace/name key. Returns false if a newer version is
+   * already known.
+   */
   saw(key: string, resourceVersion: string): boolean {
     const newest = this.#newest.get(key)
     if (newest !== undefined && compareVersions(resourceVersion, newest) < 0) return false
@@ -16,17 +20,17 @@ export class Versions {
     return true
   }
 
-  /** Takes the version that our write created. Objects that are deleted or not watched are not stored. */
+  /** Records the resourceVersion created by a local write. Objects that are deleted or not watched are ignored. */
   wrote(key: string, resourceVersion: string): void {
     if (this.#newest.has(key)) this.saw(key, resourceVersion)
   }
 
-  /** Call it when the object is deleted or no longer watched. */
+  /** Removes an object that was deleted or is no longer watched. */
   forget(key: string): void {
     this.#newest.delete(key)
   }
 
-  /** Number of known objects. */
+  /** Number of tracked objects. */
   get size(): number {
     return this.#newest.size
   }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The requests of a watch, and its limit for silence. test/contract/ tests how it handles the answers. */
+/** Tests the request, timeouts and event batching of a watch. The contract tests cover real API server responses. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../test/sim/clock.ts'
@@ -14,8 +14,8 @@ import { Versions } from './versions.ts'
 import { Watch } from './watch.ts'
 
 /**
- * Runs a watch over these chunks, between which numbers are pauses in ms. Returns its request, its position afterwards,
- * and the version of each event with the time of its delivery. Objects with the name `later` can wait.
+ * Runs a watch over the given chunks, where a number is a pause in milliseconds. Returns the request, the final
+ * position, and the resourceVersion and delivery time of each event. Events for objects named `later` may be batched.
  */
 async function watch(chunks: string | readonly (string | number)[], options = { hasBookmarks: false, random: 0 }) {
   const clock = new SimClock()
@@ -65,12 +65,12 @@ const event = (type: string, name: string, resourceVersion: string) =>
   `${JSON.stringify({ type, object: { metadata: { name, resourceVersion } } })}\n`
 
 const LIMITS: [string, { hasBookmarks: boolean; random: number }, string, number][] = [
-  ['five minutes at least', { hasBookmarks: false, random: 0 }, '300', 330_000],
-  ['ten at most', { hasBookmarks: false, random: 0.9999 }, '600', 630_000],
-  ['two and a half minutes of silence where bookmarks come', { hasBookmarks: true, random: 0 }, '300', 150_000],
+  ['a timeout of at least five minutes', { hasBookmarks: false, random: 0 }, '300', 330_000],
+  ['a timeout of at most ten minutes', { hasBookmarks: false, random: 0.9999 }, '600', 630_000],
+  ['an idle timeout of 150 s if the server sends bookmarks', { hasBookmarks: true, random: 0 }, '300', 150_000],
 ]
 for (const [name, options, timeoutSeconds, timeoutMs] of LIMITS) {
-  test(`a watch lasts ${name}`, async () => {
+  test(`ResourceWatch uses ${name}`, async () => {
     const { request } = await watch('', options)
     const query = {
       labelSelector: 'a=b',
@@ -86,26 +86,26 @@ for (const [name, options, timeoutSeconds, timeoutMs] of LIMITS) {
 const ANSWERS: [string, string, { position: string; sawBookmark: boolean; batches: number[] }][] = [
   ['nothing', '', { position: '7', sawBookmark: false, batches: [] }],
   [
-    'events, told in one batch',
+    'several events delivered as one batch',
     event('ADDED', 'a', '8') + event('MODIFIED', 'a', '9') + event('DELETED', 'a', '10'),
     { position: '10', sawBookmark: false, batches: [3] },
   ],
   ['a bookmark', event('BOOKMARK', '', '12'), { position: '12', sawBookmark: true, batches: [] }],
-  ['a type that we do not know', event('NEW', 'a', '8'), { position: '8', sawBookmark: false, batches: [1] }],
+  ['an unknown event type', event('NEW', 'a', '8'), { position: '8', sawBookmark: false, batches: [1] }],
   ['an object without a name', '{"type":"ADDED","object":{}}\n', { position: '7', sawBookmark: false, batches: [] }],
   [
-    'an error after an event: what came before is told, and counts',
+    'an ERROR event, keeping the event before it',
     `${event('ADDED', 'a', '8')}{"type":"ERROR","object":{"kind":"Status","code":410,"message":"too old"}}\n${event('ADDED', 'b', '9')}`,
     { position: '8', sawBookmark: false, batches: [1] },
   ],
   [
-    'a line that is no JSON after an event',
+    'a line of invalid JSON after an event',
     `${event('ADDED', 'a', '8')}oops\n`,
     { position: '8', sawBookmark: false, batches: [1] },
   ],
 ]
 for (const [name, lines, expected] of ANSWERS) {
-  test(`a watch that gives ${name}`, async () => {
+  test(`ResourceWatch tracks its position when it receives ${name}`, async () => {
     const { position, sawBookmark, batches, failure } = await watch(lines, { hasBookmarks: false, random: 0 })
     assert.deepEqual({ position, sawBookmark, batches }, expected)
     const refused = /oops|ERROR/.test(lines)
@@ -116,26 +116,26 @@ for (const [name, lines, expected] of ANSWERS) {
 const later = (version: number) => event('MODIFIED', 'later', String(version))
 
 const WAITS: [string, (string | number)[], string[], string][] = [
-  ['come together after a second', [later(8), 600, later(9), 5000], ['8@1000', '9@1000'], '9'],
-  ['come before one that cannot', [later(8), 100, event('ADDED', 'a', '9'), 5000], ['8@100', '9@100'], '9'],
-  ['come before a bookmark moves the position', [later(8), 100, event('BOOKMARK', '', '12'), 5000], ['8@100'], '12'],
-  ['come when the watch ends', [later(8), 100], ['8@100'], '8'],
-  ['come when the watch fails', [later(8), 100, 'oops\n', 5000], ['8@100'], '8'],
-  ['do not wait if they arrive together', [later(8) + later(9), 5000], ['8@0', '9@0'], '9'],
+  ['together after one second', [later(8), 600, later(9), 5000], ['8@1000', '9@1000'], '9'],
+  ['before an urgent event', [later(8), 100, event('ADDED', 'a', '9'), 5000], ['8@100', '9@100'], '9'],
+  ['before a bookmark advances the position', [later(8), 100, event('BOOKMARK', '', '12'), 5000], ['8@100'], '12'],
+  ['when the watch ends', [later(8), 100], ['8@100'], '8'],
+  ['when the watch fails', [later(8), 100, 'oops\n', 5000], ['8@100'], '8'],
+  ['immediately if they arrive in one chunk', [later(8) + later(9), 5000], ['8@0', '9@0'], '9'],
 ]
 for (const [name, chunks, expected, last] of WAITS) {
-  test(`events that can wait ${name}`, async () => {
+  test(`ResourceWatch delivers batchable events ${name}`, async () => {
     const { told, position } = await watch(chunks)
     assert.deepEqual([told, position], [expected, last])
   })
 }
 
-test('at most 128 events wait', async () => {
+test('ResourceWatch batches at most 128 events', async () => {
   const { told } = await watch([...Array.from({ length: 130 }, (_, at) => later(8 + at)), 5000])
   assert.deepEqual(told.slice(-2), ['136@0', '137@1000'])
 })
 
-test('a large object does not wait, because waiting objects are not trimmed yet', async () => {
+test('ResourceWatch does not batch a large object, because batched objects are not trimmed yet', async () => {
   const { told } = await watch([later(8).replace('\n', `${' '.repeat(100_000)}\n`), 5000])
   assert.deepEqual(told, ['8@0'])
 })

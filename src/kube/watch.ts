@@ -9,21 +9,24 @@ import type { Knowledge } from './known.ts'
 import { named } from './list.ts'
 import type { Slices } from './slices.ts'
 
-/** Duration of a watch until the server ends it. It is random, so that not all are renewed at the same time. */
+/** Range of a watch's timeoutSeconds. The value is randomized so that watches do not all restart at the same time. */
 const MIN_WATCH_S = 300
 const MAX_WATCH_S = 600
-/** Extra time before we end it ourselves. */
+/** Time beyond timeoutSeconds after which the client closes the watch itself. */
 const GRACE_MS = 30_000
 /**
- * Longest silence of a server that sends bookmarks. They arrive every minute, but a server that has just started leaves
- * out the first one (seen with 1.34), so two may be missed.
+ * Idle timeout of a watch on a server that sends bookmarks. They arrive every minute, but a server that has just
+ * started skips the first one (observed with 1.34), so two may be missed.
  */
 const SILENCE_MS = 150_000
-/** An object waits untrimmed, and a tenant can make it large. */
+/**
+ * Maximum size of a watch event that may be batched. Batched objects are not trimmed yet, and a tenant can make them
+ * large.
+ */
 const MOST_WAITING_BYTES = 32_768
 const CHANGES: ReadonlySet<string> = new Set(['ADDED', 'MODIFIED', 'DELETED'])
 
-/** One line of a watch, unchecked. `type`: ADDED, MODIFIED, DELETED, BOOKMARK or ERROR. */
+/** One unvalidated event of a watch stream. `type` is ADDED, MODIFIED, DELETED, BOOKMARK or ERROR. */
 export type WatchEvent = Readonly<{ type: string; object: unknown }>
 
 export type WatchOptions = Readonly<{
@@ -34,21 +37,23 @@ export type WatchOptions = Readonly<{
   path: string
   query: Readonly<Record<string, string>>
   known: Knowledge
-  /** Whether this server is known to send bookmarks. Then a longer silence means that it is gone. */
+  /**
+   * Whether the server is known to send bookmarks, in which case a long idle period means that the connection is dead.
+   */
   hasBookmarks: boolean
-  /** 0 ≤ x < 1. */
+  /** Random number in [0, 1) that selects the watch timeout. */
   random: number
-  /** Returns the parts of an object that are kept; null if it does not match (any more). */
+  /** Returns the form of a raw object to cache, or null if it does not match or no longer matches. */
   take(object: unknown): KubeObject | null
-  /** Whether this change of an object may go to the backlog. */
+  /** Reports whether an event may be delayed in the event batcher. */
   canWait(event: WatchEvent): boolean
   onOpen(): void
   onEvents(events: readonly ObjectEvent[]): void
 }>
 
 /**
- * One watch, from a version until the server ends it. Throws the KubeFault that ended it early: of the connection, the
- * signal, or an event of type ERROR.
+ * A single Kubernetes watch request, from a resourceVersion until the server closes it. `run` throws KubeError if the
+ * connection fails, the signal aborts or an ERROR event arrives.
  */
 export class Watch {
   readonly #options: WatchOptions
@@ -77,12 +82,12 @@ export class Watch {
     }
   }
 
-  /** The version up to which all events were delivered. */
+  /** The resourceVersion up to which all events have been delivered. */
   get position(): string {
     return this.#position
   }
 
-  /** Whether a bookmark has arrived. */
+  /** Whether a BOOKMARK event has been received. */
   get sawBookmark(): boolean {
     return this.#bookmarks
   }
@@ -93,7 +98,7 @@ export class Watch {
     try {
       for await (const chunk of api.stream(this.#request)) {
         const lines = scanner.feed(chunk)
-        // Events that arrive together are cheap as they are.
+        // Events that arrive in one chunk are already cheap, so they skip the batcher.
         const isMuch = lines.length > 1 || lines.some(({ length }) => length > MOST_WAITING_BYTES)
         if (isMuch) await this.#takeAll(lines.values().map(parseLine))
         else for (const event of lines.map(parseLine)) if (!this.#putOff(event)) await this.#takeAll([event])
@@ -105,7 +110,7 @@ export class Watch {
     }
   }
 
-  /** Returns whether the backlog has taken the event. */
+  /** Adds an event to the batcher if it may be delayed, and reports whether it was added. */
   #putOff(line: WatchEvent): boolean {
     const { backlog, canWait, onEvents } = this.#options
     const deliver = (): void => {
@@ -116,7 +121,7 @@ export class Watch {
     return CHANGES.has(line.type) && canWait(line) && backlog.add(deliver)
   }
 
-  /** Delivers the events of these lines in one batch, or in several if that takes long. */
+  /** Delivers watch events in one batch, or in several if processing exceeds a time slice. */
   async #takeAll(lines: Iterable<WatchEvent>): Promise<void> {
     const { slices, backlog, onEvents } = this.#options
     backlog.release()
@@ -125,7 +130,7 @@ export class Watch {
     const flush = (): void => {
       this.#position = position
       if (batch.length === 0) return
-      backlog.release() // what other watches have put off meanwhile
+      backlog.release() // Other watches may have batched events in the meantime.
       onEvents(batch)
       batch = []
     }

@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Sends the gratuitous frames that are due, and counts them. */
+/** Sends scheduled gratuitous ARP frames and unsolicited neighbour advertisements, and counts them. */
 import type { Clock, Timer } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
 import { protocolOf } from '../lib/neighbors.ts'
 import type { Port, Ports } from './ports.ts'
 
 /**
- * Rounds that are sent before other events get their turn, in some 2 ms. While thousands of Services are planned, the
- * frames for the first ones must not delay the answers for the others.
+ * Maximum number of rounds sent before yielding to the event loop, which takes about 2 ms. While thousands of Services
+ * are being planned, the frames for the first ones must not delay the replies for the others.
  */
 const ROUNDS_PER_TURN = 64
 
-/** The log names up to this many addresses. Of more it gives the number. */
+/** Maximum number of addresses listed in a log line. For more, only their count is logged. */
 const MOST_NAMED = 4
 
 export class Announcer {
   readonly #ports: readonly Ports[]
   readonly #clock: Clock
   readonly #log: Log
-  /** Addresses whose rounds begin with the next `run`. */
+  /** Addresses whose announcement starts with the next `run`. */
   readonly #beginning = new Set<string>()
   readonly #sent = new Map<string, number>()
   #timer: Timer | undefined
@@ -30,7 +30,7 @@ export class Announcer {
     this.#log = log
   }
 
-  /** Starts the rounds of an address on these ports; `run` sends the first. */
+  /** Schedules the announcement rounds of an address on the given interfaces. The next `run` sends the first round. */
   announce(ip: string, ports: Iterable<Port>): void {
     for (const port of ports) {
       port.burst.announce(ip, this.#clock.monotonicMs())
@@ -38,12 +38,12 @@ export class Announcer {
     }
   }
 
-  /** Announces an address once more on these ports, with the next `run`, unless rounds are still pending. */
+  /** Schedules one additional round for an address on the given interfaces, unless rounds are still pending. */
   repeat(ip: string, ports: Iterable<Port>): void {
     for (const port of ports) port.burst.repeat(ip, this.#clock.monotonicMs())
   }
 
-  /** Gratuitous frames sent for an address since it was claimed. */
+  /** Returns the number of gratuitous frames sent for an address since it was claimed. */
   sent(ip: string): number {
     return this.#sent.get(ip) ?? 0
   }
@@ -52,7 +52,7 @@ export class Announcer {
     this.#sent.delete(ip)
   }
 
-  /** Sends what is due and arms the timer for the next round. A long list is sent in slices. */
+  /** Sends the rounds that are due and arms the timer for the next one. A long list is sent in batches. */
   run(): void {
     if (this.#isStopped) return
     this.#timer?.cancel()
@@ -73,7 +73,10 @@ export class Announcer {
     this.#timer = this.#clock.after(Math.max(0, nextMs - nowMs), () => this.run())
   }
 
-  /** Logs one line for all addresses that begin together. Who announces which Service is logged where that is decided. */
+  /**
+   * Logs one line for all addresses whose announcement starts together. Which node announces which Service is logged by
+   * the election code.
+   */
   #say(): void {
     if (this.#beginning.size === 0) return
     const ips = [...this.#beginning]
@@ -83,7 +86,7 @@ export class Announcer {
     this.#log.debug?.(`announce ${what} by gratuitous ${protocols.join(', ')}`, { event: 'gratuitousBurst' })
   }
 
-  /** Sends nothing any more. */
+  /** Permanently stops sending announcements. */
   stop(): void {
     this.#isStopped = true
     this.#timer?.cancel()

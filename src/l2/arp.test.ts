@@ -17,7 +17,7 @@ const frame = (fields: Partial<ArpFrame>): ArpFrame => ({
   ...fields,
 })
 
-// RFC 826's fields in order, by hand. Each is decoded and encoded again.
+// The vectors were written by hand from the field order of RFC 826. Each is decoded and re-encoded.
 const VECTORS: [string, string, ArpFrame][] = [
   [
     'request',
@@ -25,7 +25,7 @@ const VECTORS: [string, string, ArpFrame][] = [
     frame({}),
   ],
   [
-    'probe of RFC 5227, from 0.0.0.0',
+    'RFC 5227 probe from 0.0.0.0',
     'ffffffffffff 020000000001 0806 0001 0800 06 04 0001 020000000001 00000000 000000000000 c6336401',
     frame({ senderIp: 0 }),
   ],
@@ -54,7 +54,7 @@ const VECTORS: [string, string, ArpFrame][] = [
   ],
 ]
 for (const [name, hex, expected] of VECTORS) {
-  test(`codec: ${name}`, () => {
+  test(`ARP codec decodes and encodes a ${name}`, () => {
     assert.deepEqual(decode(fromHex(hex)), expected)
     assert.equal(toHex(encode(expected)), hex.replaceAll(' ', ''))
   })
@@ -93,10 +93,10 @@ const MALFORMED: [string, string, MalformedArp['malformed']][] = [
   ],
 ]
 for (const [name, hex, malformed] of MALFORMED) {
-  test(`malformed: ${name}`, () => assert.deepEqual(decode(fromHex(hex)), { malformed }))
+  test(`decodeArpFrame rejects a frame with ${name}`, () => assert.deepEqual(decode(fromHex(hex)), { malformed }))
 }
 
-test('malformed: a frame cut anywhere; not malformed: padding behind it', () => {
+test('decodeArpFrame rejects every truncation of a frame and accepts trailing padding', () => {
   const whole = encode(frame({}))
   for (let length = 0; length < whole.length; length++) {
     assert.deepEqual(decode(whole.subarray(0, length)), { malformed: 'truncated' })
@@ -119,14 +119,14 @@ const anyFrame = fc.record(
   { noNullPrototype: true },
 )
 
-test('property: what is encoded is decoded', () => {
+test('ARP codec round-trips arbitrary frames', () => {
   fc.assert(
     fc.property(anyFrame, (any) => assert.deepEqual(decode(encode(any)), any)),
     { seed: 826 },
   )
 })
 
-test('fuzz: a mutated frame decodes to a frame that encodes to the same bytes, or is malformed; nothing throws', () => {
+test('decodeArpFrame never throws on mutated frames, and accepted frames re-encode to the same bytes', () => {
   const flips = fc.array(fc.tuple(fc.nat(41), fc.nat(255)), { maxLength: 6 })
   fc.assert(
     fc.property(anyFrame, flips, fc.nat(50), (any, mutations, length) => {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * ARP over Ethernet for IPv4 (RFC 826) on the wire. The reflex in C answers requests; this codec builds the
- * gratuitous frames and reads frames in tests. Offsets in bytes:
+ * Encodes and decodes ARP frames for IPv4 over Ethernet (RFC 826). The native fast path replies to requests; this codec
+ * builds gratuitous ARP frames and probes, and parses frames. Offsets in bytes:
  *
  *   0         6         12    14    16    18    19    20    22        28    32        38    42
  *   +---------+---------+-----+-----+-----+-----+-----+-----+---------+-----+---------+-----+
@@ -13,7 +13,7 @@ import { formatMac, parseMac } from '../lib/bytes.ts'
 
 export type ArpOperation = 'request' | 'reply'
 
-/** MAC addresses as text, IPv4 addresses as 32-bit numbers. */
+/** A decoded ARP frame, with MAC addresses as text and IPv4 addresses as 32-bit numbers. */
 export type ArpFrame = Readonly<{
   destination: string
   source: string
@@ -24,7 +24,10 @@ export type ArpFrame = Readonly<{
   targetIp: number
 }>
 
-/** Why bytes are no ARP frame: too short, another EtherType (such as a VLAN tag), address type or operation. */
+/**
+ * Reason why bytes are not a valid ARP frame: too short, another EtherType (such as a VLAN tag), or an unsupported
+ * address type or operation.
+ */
 export type MalformedArp = Readonly<{ malformed: 'truncated' | 'etherType' | 'addressTypes' | 'operation' }>
 
 export const BROADCAST_MAC = 'ff:ff:ff:ff:ff:ff'
@@ -34,7 +37,7 @@ const ETHER_TYPE = 0x0806
 const ADDRESS_TYPES = 0x0001_0800_0604n
 const OPERATIONS = { request: 1, reply: 2 } as const
 
-/** Decodes a frame. Bytes after it are padding. */
+/** Decodes an ARP frame, including its Ethernet header. Trailing bytes are ignored as padding. */
 export function decode(bytes: Uint8Array): ArpFrame | MalformedArp {
   if (bytes.length < FRAME_BYTES) return { malformed: 'truncated' }
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
@@ -54,7 +57,7 @@ export function decode(bytes: Uint8Array): ArpFrame | MalformedArp {
   }
 }
 
-/** Encodes a frame of 42 bytes; the driver pads it to Ethernet's minimum. */
+/** Encodes an ARP frame of 42 bytes. The driver pads it to the minimum Ethernet frame size. */
 export function encode(frame: ArpFrame): Uint8Array {
   const bytes = new Uint8Array(FRAME_BYTES)
   const view = new DataView(bytes.buffer)
@@ -71,7 +74,7 @@ export function encode(frame: ArpFrame): Uint8Array {
   return bytes
 }
 
-/** A gratuitous frame (RFC 5227 §3), which tells all stations that `ip` is at `mac`. */
+/** Builds a gratuitous ARP frame (RFC 5227 §3), which announces to all hosts that `ip` is at `mac`. */
 export function gratuitous(operation: ArpOperation, ip: number, mac: string): ArpFrame {
   return {
     destination: BROADCAST_MAC,
@@ -84,7 +87,7 @@ export function gratuitous(operation: ArpOperation, ip: number, mac: string): Ar
   }
 }
 
-/** Changes the address in an encoded gratuitous frame. */
+/** Overwrites the sender and target IP address of an encoded gratuitous ARP frame. */
 export function putGratuitousIp(frame: Uint8Array, ip: number): void {
   const view = new DataView(frame.buffer, frame.byteOffset, frame.byteLength)
   view.setUint32(28, ip)

@@ -15,7 +15,10 @@ const MINE = '02:00:00:00:00:01'
 const THEIRS = '02:00:00:00:00:02'
 const LINK = buildLink({ mac: MINE, linkLocal: 'fe80::1', addresses: [{ address: '10.0.0.1', prefixBits: 24 }] })
 
-/** An asker on these links. `sent` and `coming` have the frames of its ports, and `opened` lists the ports. */
+/**
+ * Creates an AddressProbe on the given links. Also returns the frames that it sent, the queue of frames that it will
+ * receive, and the list of its open sockets.
+ */
 function rig(links: readonly Link[], cannotOpen = '') {
   const [sent, opened]: [Uint8Array[], string[]] = [[], []]
   const coming: Record<NeighborProtocol, Uint8Array[]> = { arp: [], ndp: [] }
@@ -37,7 +40,7 @@ function rig(links: readonly Link[], cannotOpen = '') {
   return { asker, sent, coming, opened }
 }
 
-test('IPv4: broadcast and unicast probes have the address of the link as their sender, never 0.0.0.0', () => {
+test("AddressProbe sends broadcast and unicast ARP probes from the link's address, never from 0.0.0.0", () => {
   const { asker, sent } = rig([LINK])
   asker.ask({ ip: '10.0.0.9', to: null })
   asker.ask({ ip: '10.0.0.9', to: THEIRS })
@@ -49,7 +52,7 @@ test('IPv4: broadcast and unicast probes have the address of the link as their s
   ])
 })
 
-test('IPv6: it asks the group of the address, and one by its MAC address', () => {
+test('AddressProbe sends neighbour solicitations to the solicited-node group or to a given MAC address', () => {
   const { asker, sent } = rig([LINK])
   asker.ask({ ip: '2001:db8::9', to: null })
   asker.ask({ ip: '2001:db8::9', to: THEIRS })
@@ -61,7 +64,7 @@ test('IPv6: it asks the group of the address, and one by its MAC address', () =>
   ])
 })
 
-test('Asker sends nothing and opens no socket on a link without a permanent address', () => {
+test('AddressProbe sends nothing and opens no socket on a link without a permanent address', () => {
   const { asker, sent, opened } = rig([
     { ...LINK, linkLocal: null, addresses: [{ address: '10.0.0.1', prefixBits: 32 }] },
   ])
@@ -69,7 +72,7 @@ test('Asker sends nothing and opens no socket on a link without a permanent addr
   assert.deepEqual({ results, sent, opened }, { results: [false, false], sent: [], opened: [] })
 })
 
-test('it hears who has an address, and passes over what is no answer', () => {
+test('AddressProbe returns ARP replies and neighbour advertisements and ignores other frames', () => {
   const { asker, coming } = rig([LINK])
   asker.ask({ ip: '10.0.0.9', to: null })
   asker.ask({ ip: '2001:db8::9', to: null })
@@ -86,7 +89,7 @@ test('it hears who has an address, and passes over what is no answer', () => {
   )
 })
 
-test('it asks on links that have an address, as far as they can be opened, and for no protocol before it is needed', () => {
+test('AddressProbe opens sockets lazily, and skips links that have no address or fail to open', () => {
   const links = [LINK, { ...LINK, name: 'pod', addresses: [] }, { ...LINK, name: 'down' }, { ...LINK, name: 'eth1' }]
   const { asker, sent, opened } = rig(links, 'down')
   assert.deepEqual(opened, [])

@@ -14,27 +14,33 @@ import { decode as decodeNdp, encode as encodeNdp, solicitedNode } from './ndp.t
 import type { ProbeSourceSelector } from './probe-source.ts'
 import { numberOf, SPOKEN } from './protocol.ts'
 
-/** A station has this address, in canonical text. */
+/** A reply to an ARP or NDP probe: the host with this MAC address has this IP address, given in canonical form. */
 export type Answer = Readonly<{ ip: string; mac: string }>
 
 export type AskerOptions = Readonly<{
-  /** Only links with an address are used. Links of Pods, of which there may be hundreds, mostly have none. */
+  /**
+   * Links to probe on. Only those with an address are used, which excludes most of the possibly hundreds of Pod links.
+   */
   links: Iterable<Link>
-  /** A link for which this returns null gets no probe. */
+  /** Selects the sender address of a probe. No probe is sent on a link for which it returns null. */
   selectSource: ProbeSourceSelector
-  /** May throw a Fault: the link is then skipped. */
+  /** Opens the packet socket of a link. If it throws an OperationalError, the link is skipped. */
   openPort(protocol: NeighborProtocol, link: Link): AnswerPort
   log: Log
 }>
 
-/** Answers that are read from a link before other events get their turn, in some 2 ms. In a flood others are lost. */
+/**
+ * Maximum number of replies read from a link before yielding to the event loop, which takes about 2 ms. Under a flood,
+ * further replies are lost.
+ */
 const MOST_READ = 512
 const NO_MAC = '00:00:00:00:00:00'
 
+/** Probes IP addresses with ARP requests and neighbour solicitations on a set of links, and collects the replies. */
 export class Asker {
   readonly #options: AskerOptions
   readonly #links: readonly Link[]
-  /** A socket is opened for the first probe on its link. Null: it could not be opened. */
+  /** Sockets by link, each opened for the first probe on that link. Null records that opening failed. */
   readonly #ports = { arp: new Map<Link, AnswerPort | null>(), ndp: new Map<Link, AnswerPort | null>() }
 
   constructor(options: AskerOptions) {
@@ -57,7 +63,7 @@ export class Asker {
     return isSent
   }
 
-  /** The answers since the last call. */
+  /** Yields the replies received since the last call. */
   *answers(): Generator<Answer> {
     for (const protocol of ['arp', 'ndp'] as const) {
       const read = protocol === 'arp' ? arpAnswer : ndpAnswer

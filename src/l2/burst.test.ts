@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Burst } from './burst.ts'
 
-/** The times of all rounds from 0 to 20 s, with a timer that always fires in time. */
+/** Returns the time and address of every round up to `until`, assuming a timer that always fires on time. */
 function rounds(burst: Burst, until = 20_000, from = 0): [number, string][] {
   const sent: [number, string][] = []
   for (let next = burst.nextMs(); next !== undefined && next <= until; next = burst.nextMs()) {
@@ -12,7 +12,7 @@ function rounds(burst: Burst, until = 20_000, from = 0): [number, string][] {
   return sent
 }
 
-test('one address: five rounds, 1.1 s apart, the first at once', () => {
+test('AnnounceSchedule sends five rounds per address, 1.1 s apart, the first immediately', () => {
   const burst = new Burst()
   burst.announce('7', 0)
   assert.deepEqual(rounds(burst), [
@@ -25,7 +25,7 @@ test('one address: five rounds, 1.1 s apart, the first at once', () => {
   assert.equal(burst.nextMs(), undefined)
 })
 
-test('announced again as new: the rounds start again', () => {
+test('AnnounceSchedule restarts the rounds when an address is announced again', () => {
   const burst = new Burst()
   burst.announce('7', 0)
   assert.deepEqual(rounds(burst, 1500), [
@@ -42,7 +42,7 @@ test('announced again as new: the rounds start again', () => {
   ])
 })
 
-test('a repetition is one round, and none beside those of a new address', () => {
+test('AnnounceSchedule.repeat adds one round only if no rounds are pending', () => {
   const burst = new Burst()
   burst.repeat('7', 100)
   assert.deepEqual(rounds(burst), [[100, '7']])
@@ -51,7 +51,7 @@ test('a repetition is one round, and none beside those of a new address', () => 
   assert.equal(rounds(burst).length, 5)
 })
 
-test('an address that is given up has no further rounds', () => {
+test('AnnounceSchedule.cancel drops the remaining rounds of an address', () => {
   const burst = new Burst()
   burst.announce('7', 0)
   burst.announce('8', 10)
@@ -63,7 +63,7 @@ test('an address that is given up has no further rounds', () => {
   assert.deepEqual(rounds(burst, 1200), [[1110, '8']])
 })
 
-test('a long list is taken in slices', () => {
+test('AnnounceSchedule returns a long list of due addresses in batches', () => {
   const burst = new Burst()
   for (let ip = 0; ip < 10; ip++) burst.announce(String(ip), 0)
   assert.deepEqual(
@@ -72,7 +72,7 @@ test('a long list is taken in slices', () => {
   )
 })
 
-test('rounds that were missed are not sent all at once', () => {
+test('AnnounceSchedule does not send missed rounds back to back', () => {
   const burst = new Burst()
   burst.announce('7', 0)
   burst.take(0, 1)
@@ -80,7 +80,7 @@ test('rounds that were missed are not sent all at once', () => {
   assert.equal(burst.nextMs(), 4550)
 })
 
-test('nothing is due early', () => {
+test('AnnounceSchedule returns no address before its round is due', () => {
   const burst = new Burst()
   burst.announce('7', 100)
   assert.deepEqual(burst.take(99, 10), [])

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Schedules the gratuitous frames on one link: five rounds per address, 1.1 s apart, the first at once. This is
- * MetalLB's rhythm: switches and neighbours that lose one frame get another. Announcing an address again restarts its
- * rounds.
+ * Schedules gratuitous ARP and NDP announcements on one link: five rounds per address, 1.1 s apart, the first
+ * immediately. This is MetalLB's schedule, which lets switches and neighbours recover from a lost frame. Announcing an
+ * address again restarts its rounds.
  */
 export const ROUNDS = 5
 export const ROUND_INTERVAL_MS = 1100
@@ -14,7 +14,7 @@ export class Burst {
     this.#pending.set(ip, { dueMs: nowMs, rounds: ROUNDS })
   }
 
-  /** Schedules one round for now, unless others are still pending. */
+  /** Schedules a single immediate round, unless rounds are already pending for the address. */
   repeat(ip: string, nowMs: number): void {
     if (!this.#pending.has(ip)) this.#pending.set(ip, { dueMs: nowMs, rounds: 1 })
   }
@@ -23,7 +23,7 @@ export class Burst {
     this.#pending.delete(ip)
   }
 
-  /** Takes at most `limit` addresses whose round is due. Each is due again after the interval, until its last round. */
+  /** Returns up to `limit` addresses whose round is due, and schedules their next round if one remains. */
   take(nowMs: number, limit: number): string[] {
     const due: string[] = []
     for (const [ip, state] of this.#pending) {
@@ -31,14 +31,14 @@ export class Burst {
       if (state.dueMs > nowMs) continue
       due.push(ip)
       state.rounds -= 1
-      // Rounds that a busy process has missed do not follow each other at once.
+      // Keep a minimum gap, so that rounds missed by a busy process are not sent back to back.
       state.dueMs = Math.max(state.dueMs + ROUND_INTERVAL_MS, nowMs + ROUND_INTERVAL_MS / 2)
       if (state.rounds === 0) this.#pending.delete(ip)
     }
     return due
   }
 
-  /** When the next round is due; undefined if there is none. */
+  /** Returns when the next round is due, in monotonic milliseconds, or undefined if none is pending. */
   nextMs(): number | undefined {
     let next: number | undefined
     for (const { dueMs } of this.#pending.values()) if (next === undefined || dueMs < next) next = dueMs

@@ -14,30 +14,33 @@ const change = (ip: string, before: Claim['interfaces'] | null, after: Claim['in
 
 type Step = [service: string, claims: Claim[], changes: ClaimChange[]]
 const STORIES: [string, Step[]][] = [
-  ['a first claim is new', [['s', [claim(A)], [change(A, null, 'all')]]]],
   [
-    'the same claim again changes nothing',
+    'ClaimedAddressTable reports the first claim of an address as a change',
+    [['s', [claim(A)], [change(A, null, 'all')]]],
+  ],
+  [
+    'ClaimedAddressTable reports no change for a repeated claim',
     [
       ['s', [claim(A)], [change(A, null, 'all')]],
       ['s', [claim(A)], []],
     ],
   ],
   [
-    'a claim that ends is lost',
+    'ClaimedAddressTable reports the release of a claim',
     [
       ['s', [claim(A)], [change(A, null, 'all')]],
       ['s', [], [change(A, 'all', null)]],
     ],
   ],
   [
-    'another address: one lost, one new',
+    'ClaimedAddressTable reports a release and a new claim when a Service changes its address',
     [
       ['s', [claim(A)], [change(A, null, 'all')]],
       ['s', [claim(B)], [change(A, 'all', null), change(B, null, 'all')]],
     ],
   ],
   [
-    'a shared address stays until the last Service lets go',
+    'ClaimedAddressTable keeps a shared address until the last Service releases it',
     [
       ['s', [claim(A)], [change(A, null, 'all')]],
       ['t', [claim(A)], []],
@@ -46,7 +49,7 @@ const STORIES: [string, Step[]][] = [
     ],
   ],
   [
-    'sharers on different interfaces: the union',
+    'ClaimedAddressTable uses the union of the interfaces of Services that share an address',
     [
       ['s', [claim(A, ['eth0'])], [change(A, null, ['eth0'])]],
       ['t', [claim(A, ['eth1', 'eth0'])], [change(A, ['eth0'], ['eth0', 'eth1'])]],
@@ -56,20 +59,20 @@ const STORIES: [string, Step[]][] = [
     ],
   ],
   [
-    'the order of interfaces does not matter',
+    'ClaimedAddressTable ignores the order of interfaces',
     [
       ['s', [claim(A, ['eth1', 'eth0'])], [change(A, null, ['eth0', 'eth1'])]],
       ['s', [claim(A, ['eth0', 'eth1'])], []],
     ],
   ],
   [
-    'an address named twice by one Service counts once it is gone',
+    'ClaimedAddressTable fully releases an address that one Service claimed twice',
     [
       ['s', [claim(A), claim(A)], [change(A, null, 'all')]],
       ['s', [], [change(A, 'all', null)]],
     ],
   ],
-  ['a Service that was never there', [['s', [], []]]],
+  ['ClaimedAddressTable reports no change when an unknown Service is removed', [['s', [], []]]],
 ]
 for (const [name, steps] of STORIES) {
   test(name, () => {
@@ -83,7 +86,7 @@ for (const [name, steps] of STORIES) {
   })
 }
 
-test('iteration gives each owned address once', () => {
+test('ClaimedAddressTable iterates over each claimed address once', () => {
   const claims = new Claims()
   claims.set('s', [claim(A), claim(B, ['eth0'])])
   claims.set('t', [claim(A)])

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The addresses that this node answers for, over all Services. Services may share an address: it is owned until the
- * last of them releases it, and answered on every interface that one of them wants.
+ * Tracks the addresses that this node announces in layer 2 mode, across all Services. Services may share an address. It
+ * stays claimed until the last of them releases it, and is announced on the union of their interfaces.
  */
 
-/** An address that this node answers for, and the interfaces. */
+/** An IP address that this node announces with ARP or NDP, and the interfaces on which it does so. */
 export type Claim = Readonly<{ ip: string; interfaces: 'all' | readonly string[] }>
 
-/** The change of an address: its claim before and after; null: it is not owned. */
+/** The claim of an address before and after a change. Null means that the address is not claimed. */
 export type ClaimChange = Readonly<{ ip: string; before: Claim | null; after: Claim | null }>
 
-/** How many Services want the address on all interfaces, and on each one. */
+/** Number of Services that claim an address on all interfaces, and on each named interface. */
 type Wanted = { everywhere: number; interfaces: Map<string, number> }
 
 export class Claims {
@@ -30,14 +30,17 @@ export class Claims {
       .filter((change) => !sameClaim(change.before, change.after))
   }
 
-  /** The merged claim of all Services, with interfaces in ascending order; null: no Service claims the address. */
+  /**
+   * Returns the merged claim of all Services for an address, with sorted interface names, or null if no Service claims
+   * it.
+   */
   get(ip: string): Claim | null {
     const wanted = this.#wanted.get(ip)
     if (!wanted) return null
     return { ip, interfaces: wanted.everywhere > 0 ? 'all' : [...wanted.interfaces.keys()].toSorted() }
   }
 
-  /** The number of owned addresses. */
+  /** Returns the number of claimed addresses. */
   get size(): number {
     return this.#wanted.size
   }
@@ -66,5 +69,6 @@ export class Claims {
 
 function sameClaim(a: Claim | null, b: Claim | null): boolean {
   if (!a || !b) return a === b
-  return a.interfaces.toString() === b.interfaces.toString() // names hold no comma, and no interface is called "all, …"
+  // Assumes that no interface name contains a comma or is "all".
+  return a.interfaces.toString() === b.interfaces.toString()
 }

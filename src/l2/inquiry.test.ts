@@ -10,30 +10,35 @@ const STEP_MS = 10
 
 type Case = Readonly<{
   name: string
-  /** When a station answers, in milliseconds, and which one. */
+  /** The time windows in milliseconds during which a host replies, each with its MAC address. */
   answers: readonly (readonly [fromMs: number, toMs: number, mac: string])[]
-  /** When the address is known to be free. */
+  /** When the address is expected to be considered free. */
   freeMs: number
-  /** The time of each question, followed by `all` or by the end of the MAC address that is asked. */
+  /** The time of each probe, followed by `all` for a broadcast or by the last byte of the destination MAC address. */
   asked: string
 }>
 
 const CASES: readonly Case[] = [
-  { name: 'nobody answers: two questions', answers: [], freeMs: 100, asked: '0 all, 50 all' },
   {
-    name: 'somebody answers the second question only: it holds the address',
+    name: 'ProbeSchedule considers an address free after two unanswered probes',
+    answers: [],
+    freeMs: 100,
+    asked: '0 all, 50 all',
+  },
+  {
+    name: 'ProbeSchedule considers an address in use if a host replies only to the second probe',
     answers: [[50, 60, HOLDER]],
     freeMs: 1100,
     asked: '0 all, 50 all, 100 01, 600 all',
   },
   {
-    name: 'the holder goes away',
+    name: 'ProbeSchedule probes the holder by unicast and frees the address after it stops replying',
     answers: [[0, 700, HOLDER]],
     freeMs: 2050,
     asked: '0 all, 50 01, 550 01, 1050 01, 1550 all',
   },
   {
-    name: 'another one takes over from it',
+    name: 'ProbeSchedule follows an address that another host takes over',
     answers: [
       [0, 700, HOLDER],
       [1000, 2000, NEXT],
@@ -61,7 +66,7 @@ for (const { name, answers, freeMs, asked } of CASES) {
   })
 }
 
-test('many are asked a few at a time, none twice before all were asked once', () => {
+test('ProbeSchedule returns probes in batches and probes each address once before repeating any', () => {
   const inquiry = new Inquiry(50)
   const ips = Array.from({ length: 10 }, (_, at) => `10.0.0.${at}`)
   for (const ip of ips) inquiry.begin(ip, 0)
@@ -70,7 +75,7 @@ test('many are asked a few at a time, none twice before all were asked once', ()
   assert.deepEqual(inquiry.take(0, 4), [])
 })
 
-test('an answer for an address that is not asked for says nothing; only the first is news', () => {
+test('ProbeSchedule.recordReply returns true only for the first reply for an address that is being probed', () => {
   const inquiry = new Inquiry(50)
   assert.equal(inquiry.answered(IP, HOLDER), false)
   inquiry.begin(IP, 0)

@@ -1,24 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds out whether a station answers for addresses that we are about to claim, as RFC 5227 §2.1.1 asks of every host.
- * Two unanswered questions mean that none does. A station that has answered is asked again alone, to learn when it
- * stops. Then all stations are asked, because another one may have taken over.
+ * Schedules the probes that check whether another host uses an address before this node claims it, as RFC 5227 §2.1.1
+ * requires. The address is free after two unanswered probes. A host that replied is probed again by unicast, to detect
+ * when it releases the address. The next probe is then broadcast, because another host may have taken over.
  */
 
-/** `to`: the MAC address of the station that is asked; null: all stations. */
+/** An ARP or NDP probe to send for `ip`. `to` is the MAC address for a unicast probe, or null to probe all hosts. */
 export type Question = Readonly<{ ip: string; to: string | null }>
 
 type Asked = { unanswered: number; dueMs: number; by: string | null; isHeld: boolean }
 
 const QUESTIONS = 2
-/** The time between questions about an address in use. Other members of its ring take over in 0.5 s. */
+/**
+ * Interval between probes for an address that is in use. The other members of the holder's memberlist take over within
+ * 0.5 s.
+ */
 const HELD_MS = 500
 
 export class Inquiry {
   readonly #patienceMs: number
   readonly #asked = new Map<string, Asked>()
 
-  /** `patienceMs`: how long a question waits for its answer. */
+  /** Creates a schedule that waits the given number of milliseconds for the reply to each probe. */
   constructor(patienceMs: number) {
     this.#patienceMs = patienceMs
   }
@@ -27,7 +30,7 @@ export class Inquiry {
     return this.#asked.size
   }
 
-  /** Whether a station may still answer for the address. */
+  /** Returns whether the address is still being probed, so that another host may be using it. */
   has(ip: string): boolean {
     return this.#asked.has(ip)
   }
@@ -40,7 +43,7 @@ export class Inquiry {
     this.#asked.delete(ip)
   }
 
-  /** The station with this MAC address answers for the address. True: this is the first answer. */
+  /** Records that the host with the given MAC address replied for an address. Returns true for the first reply. */
   answered(ip: string, by: string): boolean {
     const asked = this.#asked.get(ip)
     if (!asked) return false
@@ -50,7 +53,7 @@ export class Inquiry {
     return isNews
   }
 
-  /** Takes at most `limit` questions that are due. Addresses that no station answers for are removed. */
+  /** Returns up to `limit` probes that are due, and removes the addresses that have proved to be free. */
   take(nowMs: number, limit: number): Question[] {
     const questions: Question[] = []
     for (const [ip, asked] of this.#asked) {

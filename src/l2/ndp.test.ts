@@ -10,10 +10,10 @@ const A = '02:00:00:00:00:01'
 const B = '02:00:00:00:00:02'
 const VIP = '2001:db8::2'
 
-/** What Linux 6.18 sent between two ends of a veth pair; each is decoded and encoded again. */
+/** Frames that Linux 6.18 sent over a veth pair. Each is decoded and re-encoded. */
 const CAPTURES: [string, string, NdpFrame][] = [
   [
-    'a solicitation to the group',
+    'multicast solicitation',
     `3333ff000002 020000000001 86dd 60000000 0020 3a ff 20010db8000000000000000000000001
      ff0200000000000000000001ff000002 87 00 1c27 00000000 20010db8000000000000000000000002 0101 020000000001`,
     {
@@ -26,7 +26,7 @@ const CAPTURES: [string, string, NdpFrame][] = [
     },
   ],
   [
-    'its answer',
+    'solicited advertisement',
     `020000000001 020000000002 86dd 60000000 0020 3a ff 20010db8000000000000000000000002
      20010db8000000000000000000000001 88 00 8a71 60000000 20010db8000000000000000000000002 0201 020000000002`,
     {
@@ -43,7 +43,7 @@ const CAPTURES: [string, string, NdpFrame][] = [
     },
   ],
   [
-    'a solicitation to the address itself, to see whether it is still there',
+    'unicast reachability solicitation',
     `020000000001 020000000002 86dd 60000000 0020 3a ff fe80000000000000 0000 00fffe000002
      20010db8000000000000000000000001 87 00 1cab 00000000 20010db8000000000000000000000001 0101 020000000002`,
     {
@@ -57,7 +57,7 @@ const CAPTURES: [string, string, NdpFrame][] = [
     },
   ],
   [
-    'its answer, without an option and not overriding',
+    'advertisement without option and override flag',
     `020000000002 020000000001 86dd 60000000 0018 3a ff 20010db8000000000000000000000001
      fe80000000000000 0000 00fffe000002 88 00 deb5 40000000 20010db8000000000000000000000001`,
     {
@@ -75,7 +75,7 @@ const CAPTURES: [string, string, NdpFrame][] = [
   ],
 ]
 for (const [name, hex, expected] of CAPTURES) {
-  test(`captured: ${name}`, () => {
+  test(`NDP codec decodes and reproduces a captured ${name}`, () => {
     assert.deepEqual(decode(fromHex(hex)), expected)
     assert.equal(toHex(encode(expected)), toHex(fromHex(hex)))
   })
@@ -86,7 +86,7 @@ const PROBE =
   'ff0200000000000000000001ff000001 87 00 fa12 00000000 20010db8000000000000000000000001 0e01 5085b7603ceb'
 const SOLICITATION = CAPTURES[0]?.[1] ?? ''
 
-test('captured: a probe for duplicates; its nonce is passed over', () => {
+test('decodeNdpFrame parses a captured duplicate address detection probe and ignores its nonce option', () => {
   assert.deepEqual(decode(fromHex(PROBE)), {
     type: 'solicitation',
     ...solicitedNode('2001:db8::1'),
@@ -97,7 +97,7 @@ test('captured: a probe for duplicates; its nonce is passed over', () => {
   })
 })
 
-test('an advertisement that nobody asked for: to all nodes, override alone, from the link-local address', () => {
+test('buildUnsolicitedAdvertisement addresses all nodes from the link-local address and sets only the override flag', () => {
   assert.deepEqual(decode(encode(unsolicited(VIP, A, 'fe80::1'))), {
     type: 'advertisement',
     destination: '33:33:00:00:00:01',
@@ -118,7 +118,7 @@ const GROUPS: [string, string, string][] = [
   ['fe80::ff:feab:cdef', 'ff02::1:ffab:cdef', '33:33:ff:ab:cd:ef'],
 ]
 for (const [address, destinationIp, destination] of GROUPS) {
-  test(`${address} is asked for in ${destinationIp}`, () =>
+  test(`getSolicitedNodeGroup maps ${address} to ${destinationIp}`, () =>
     assert.deepEqual(solicitedNode(address), { destination, destinationIp }))
 }
 
@@ -130,27 +130,27 @@ const changed = (from: string, to: string) => {
 const MALFORMED: [string, string, MalformedNdp['malformed']][] = [
   ['a VLAN tag', changed('86dd', '8100 0005 86dd'), 'etherType'],
   ['IP version 4', changed('60000000 0020', '40000000 0020'), 'packet'],
-  ['hop-by-hop options in between', changed('3a ff', '00 ff'), 'packet'],
-  ['a payload longer than the frame', changed('0020 3a', '0021 3a'), 'truncated'],
-  ['a payload too short for the message', changed('0020 3a', '0017 3a'), 'truncated'],
-  ['a router advertisement', changed('87 00 1c27', '86 00 1d27'), 'type'],
-  ['code 1', changed('87 00 1c27', '87 01 1c26'), 'code'],
+  ['a hop-by-hop options header', changed('3a ff', '00 ff'), 'packet'],
+  ['a payload length beyond the end of the frame', changed('0020 3a', '0021 3a'), 'truncated'],
+  ['a payload length too short for the message', changed('0020 3a', '0017 3a'), 'truncated'],
+  ['the router advertisement type', changed('87 00 1c27', '86 00 1d27'), 'type'],
+  ['ICMP code 1', changed('87 00 1c27', '87 01 1c26'), 'code'],
   [
-    'a group as target',
+    'a multicast target',
     changed('20010db8000000000000000000000002 0101', 'ff020000000000000000000000000002 0101'),
     'target',
   ],
   ['a hop limit of 254', changed('3a ff', '3a fe'), 'hopLimit'],
   ['a wrong checksum', changed('1c27', '1c28'), 'checksum'],
   ['an option of length 0', changed('1c27', '1c28').replace('0101', '0100'), 'option'],
-  ['an option past the end', changed('1c27', '1c26').replace('0101', '0102'), 'option'],
-  ['the MAC address of a group in the option', changed('1c27', '1b27').replace('0101 02', '0101 03'), 'option'],
+  ['an option that extends past the end', changed('1c27', '1c26').replace('0101', '0102'), 'option'],
+  ['a multicast MAC address in the option', changed('1c27', '1b27').replace('0101 02', '0101 03'), 'option'],
 ]
 for (const [name, hex, malformed] of MALFORMED) {
-  test(`malformed: ${name}`, () => assert.deepEqual(decode(fromHex(hex)), { malformed }))
+  test(`decodeNdpFrame rejects a frame with ${name}`, () => assert.deepEqual(decode(fromHex(hex)), { malformed }))
 }
 
-test('malformed: a frame cut anywhere; not malformed: padding behind it', () => {
+test('decodeNdpFrame rejects every truncation of a frame and accepts trailing padding', () => {
   const whole = fromHex(SOLICITATION)
   for (let length = 0; length < whole.length; length++) {
     assert.deepEqual(decode(whole.subarray(0, length)), { malformed: 'truncated' })
@@ -176,14 +176,14 @@ const anyFrame: fc.Arbitrary<NdpFrame> = fc.oneof(
   fc.record({ type: fc.constant('advertisement' as const), ...addressed, ...flags }, { noNullPrototype: true }),
 )
 
-test('property: what is encoded is decoded', () => {
+test('NDP codec round-trips arbitrary frames', () => {
   fc.assert(
     fc.property(anyFrame, (any) => assert.deepEqual(decode(encode(any)), any)),
     { seed: 4861 },
   )
 })
 
-test('fuzz: whatever the bytes, a frame or a named malformation; what is a frame says the same when encoded', () => {
+test('decodeNdpFrame never throws on mutated frames, and accepted frames round-trip', () => {
   const mutations = fc.array(fc.tuple(fc.nat(90), fc.nat(255)), { maxLength: 6 })
   fc.assert(
     fc.property(anyFrame, mutations, fc.nat(94), (any, changes, length) => {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Neighbour solicitations and advertisements (RFC 4861 §4.3, §4.4) over Ethernet. The reflex in C answers; this codec
- * builds the unsolicited advertisements and reads frames in tests. Offsets in bytes:
+ * Encodes and decodes neighbour solicitations and advertisements over Ethernet (RFC 4861 §4.3, §4.4). The native fast
+ * path replies to solicitations; this codec builds unsolicited advertisements and probes, and parses frames. Offsets in
+ * bytes:
  *
  *   0        6        12    14      18    20   21   22      38      54    55   56       58     62      78
  *   +--------+--------+-----+-------+-----+----+----+-------+-------+-----+----+--------+------+-------+---------+
@@ -18,11 +19,14 @@ type Addressed = Readonly<{
   /** MAC addresses of the Ethernet header. */
   destination: string
   source: string
-  /** IPv6 addresses in canonical text. */
+  /** IPv6 addresses in canonical form. */
   destinationIp: string
   sourceIp: string
   target: string
-  /** The MAC address in the source option of a solicitation, in the target option of an advertisement. */
+  /**
+   * The MAC address in the source link-layer option of a solicitation, or in the target link-layer option of an
+   * advertisement.
+   */
   linkLayer: string | null
 }>
 export type Solicitation = Addressed & Readonly<{ type: 'solicitation' }>
@@ -31,9 +35,9 @@ export type Advertisement = Addressed &
 export type NdpFrame = Solicitation | Advertisement
 
 /**
- * Why bytes are no such frame: shorter than they claim, another EtherType (as with a VLAN tag), no ICMPv6 directly
- * after the IPv6 header, another message, or a violation of RFC 4861 §7.1: hop limit, checksum, code, multicast target,
- * options.
+ * Reason why bytes are not a valid neighbour solicitation or advertisement: truncated, another EtherType (such as a
+ * VLAN tag), no ICMPv6 header directly after the IPv6 header, another message type, or a violation of RFC 4861 §7.1
+ * (hop limit, checksum, code, multicast target, options).
  */
 export type MalformedNdp = Readonly<{
   malformed: 'truncated' | 'etherType' | 'packet' | 'type' | 'hopLimit' | 'checksum' | 'code' | 'target' | 'option'
@@ -43,7 +47,7 @@ const ETHER_TYPE = 0x86dd
 const ICMPV6 = 58
 const HOP_LIMIT = 255
 const TYPES = { solicitation: 135, advertisement: 136 } as const
-/** The option that each message may carry. */
+/** The link-layer address option type that each message type may carry. */
 const OPTIONS = { solicitation: 1, advertisement: 2 } as const
 const ROUTER = 0x80
 const SOLICITED = 0x40
@@ -56,7 +60,10 @@ const OPTIONS_AT = 78
 const OPTION_BYTES = 8
 const ALL_NODES = { destination: '33:33:00:00:00:01', destinationIp: 'ff02::1' } as const
 
-/** Decodes a frame. Bytes after the packet are padding. */
+/**
+ * Decodes a neighbour solicitation or advertisement, including its Ethernet header. Trailing bytes are ignored as
+ * padding.
+ */
 export function decode(bytes: Uint8Array): NdpFrame | MalformedNdp {
   if (bytes.length < OPTIONS_AT) return { malformed: 'truncated' }
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
@@ -93,7 +100,10 @@ function malformation(view: DataView, length: number): MalformedNdp['malformed']
   return undefined
 }
 
-/** The MAC address in the first option of this type; null: there is none; undefined: the options are malformed. */
+/**
+ * Returns the MAC address in the first option of the given type, null if there is no such option, or undefined if the
+ * options are malformed.
+ */
 function readOption(bytes: Uint8Array, wanted: number): string | null | undefined {
   let found: string | null = null
   for (let at = 0; at < bytes.length; ) {
@@ -108,7 +118,7 @@ function readOption(bytes: Uint8Array, wanted: number): string | null | undefine
   return found
 }
 
-/** Encodes a frame, with the option if there is a MAC address for it. */
+/** Encodes a neighbour solicitation or advertisement, with a link-layer address option if `linkLayer` is set. */
 export function encode(frame: NdpFrame): Uint8Array {
   const length = OPTIONS_AT - ICMP_AT + (frame.linkLayer === null ? 0 : OPTION_BYTES)
   const bytes = new Uint8Array(ICMP_AT + length)
@@ -139,7 +149,10 @@ function flagsOf({ router, solicited, override }: Advertisement): number {
   return (router ? ROUTER : 0) | (solicited ? SOLICITED : 0) | (override ? OVERRIDE : 0)
 }
 
-/** The one's complement sum over ICMPv6 and its pseudo-header (RFC 8200 §8.1); 0xffff: the checksum is correct. */
+/**
+ * Returns the one's complement sum of the ICMPv6 message and its pseudo-header (RFC 8200 §8.1). It is 0xffff if the
+ * checksum is correct.
+ */
 function sum(view: DataView, length: number): number {
   let total = length + ICMPV6
   for (let at = IP_SOURCE_AT; at < ICMP_AT; at += 2) total += view.getUint16(at)
@@ -153,7 +166,10 @@ function ipAt(bytes: Uint8Array, at: number): string {
   return formatIp(readIp(bytes.subarray(at), 'ipv6'))
 }
 
-/** An unsolicited advertisement (RFC 4861 §7.2.6) from the link's own address: `target` is at `mac`, to all nodes. */
+/**
+ * Builds an unsolicited neighbour advertisement (RFC 4861 §7.2.6) that announces to all nodes that `target` is at
+ * `mac`. Its source is the link-local address.
+ */
 export function unsolicited(target: string, mac: string, linkLocal: string): Advertisement {
   return {
     type: 'advertisement',
@@ -168,7 +184,7 @@ export function unsolicited(target: string, mac: string, linkLocal: string): Adv
   }
 }
 
-/** The solicited-node multicast group of an address (RFC 4291 §2.7.1), and the group's MAC address. */
+/** Returns the solicited-node multicast group of an IPv6 address (RFC 4291 §2.7.1) and the group's MAC address. */
 export function solicitedNode(target: string): Pick<Addressed, 'destination' | 'destinationIp'> {
   const low = (parseIp(target)?.bits ?? 0n) & 0xff_ffffn
   const pairs = [low >> 16n, (low >> 8n) & 0xffn, low & 0xffn].map((byte) => byte.toString(16).padStart(2, '0'))

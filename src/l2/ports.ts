@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The links on which a protocol is answered: attached to the reflex, each with the frames still to be sent. */
+/**
+ * Manages the interfaces on which ARP or NDP requests are answered. Each is attached to the native fast path and has
+ * its own announcement schedule.
+ */
 import { reasonOf } from '../lib/fault.ts'
 import type { Log } from '../lib/log.ts'
 import type { LinkChoice, NeighborProtocol, NeighborReflex } from '../lib/neighbors.ts'
@@ -10,16 +13,16 @@ import { SPOKEN } from './protocol.ts'
 
 export type Port = {
   link: Link
-  /** The frames that announce an address on this link. */
+  /** Returns the frames of one announcement round for an address on this interface. */
   round: (ip: string) => readonly Uint8Array[]
   readonly burst: Burst
 }
 export type Rescan = Readonly<{
-  /** Links that were just attached, or have their carrier back: neighbours there have not heard of us. */
+  /** Interfaces that were just attached or regained carrier, on which the claimed addresses must be announced. */
   fresh: readonly Port[]
-  /** Whether names now stand for other links. */
+  /** Whether the mapping from interface names to attached links has changed. */
   moved: boolean
-  /** Whether a link could not be attached, and the scan should be repeated. */
+  /** Whether a link could not be attached, so that the scan should be retried. */
   failed: boolean
 }>
 
@@ -28,7 +31,7 @@ export class Ports {
   readonly #log: Log
   readonly #protocol: NeighborProtocol
   readonly #ports = new Map<string, Port>()
-  /** Links that could not be attached. The failure is logged once, however often it is tried again. */
+  /** Names of links that could not be attached. Each failure is logged only once, not on every retry. */
   readonly #failing = new Set<string>()
 
   constructor(protocol: NeighborProtocol, reflex: NeighborReflex, log: Log) {
@@ -37,7 +40,7 @@ export class Ports {
     this.#log = log
   }
 
-  /** Attaches and detaches links until exactly those of `links` are attached that support the protocol. */
+  /** Attaches and detaches links, so that exactly those in `links` that support the protocol are attached. */
   rescan(links: ReadonlyMap<string, Link>): Rescan {
     const fresh: Port[] = []
     let moved = false
@@ -87,23 +90,25 @@ export class Ports {
     return port
   }
 
-  /** Whether the link with this name is attached. */
+  /** Returns whether the link with this name is attached. */
   has(name: string): boolean {
     return this.#ports.has(name)
   }
 
-  /** The links on which a claim is answered now. Interfaces that are not attached are ignored. */
+  /**
+   * Returns the indexes of the links on which a claim applies, or 'all'. Interfaces that are not attached are ignored.
+   */
   reach({ interfaces }: Claim): LinkChoice {
     if (interfaces === 'all') return 'all'
     return interfaces.flatMap((name) => this.#ports.get(name)?.link.index ?? [])
   }
 
-  /** The ports on which a claim is answered. */
+  /** Yields the attached interfaces on which a claim applies. */
   *of({ interfaces }: Claim): Generator<Port> {
     for (const [name, port] of this.#ports) if (interfaces === 'all' || interfaces.includes(name)) yield port
   }
 
-  /** Sends one round. Returns the number of frames that were sent. */
+  /** Sends one announcement round for an address and returns the number of frames sent. */
   sendRound({ link, round }: Port, ip: string): number {
     const at = { protocol: this.#protocol, index: link.index }
     let sent = 0

@@ -26,12 +26,12 @@ const CASES: readonly Case[] = [
   { name: 'skips a secondary address', addresses: ['192.0.2.12/24', '192.0.2.9/24'], expected: '192.0.2.12' },
   { name: 'skips a VIP that was promoted to primary', addresses: ['192.0.2.9/24', `${NODE}/24`], expected: NODE },
   {
-    name: 'skips a /32 VIP that the kubelet has taken for the address of the Node',
+    name: "skips a /32 VIP that the kubelet has mistaken for the Node's address",
     addresses: [`${NODE}/32`, '192.0.2.12/24'],
     expected: '192.0.2.12',
   },
   {
-    name: 'skips a deprecated VIP that the kubelet has taken for the address of the Node',
+    name: "skips a deprecated VIP that the kubelet has mistaken for the Node's address",
     addresses: ['192.0.2.12/24', `${NODE}/24?`],
     expected: '192.0.2.12',
   },
@@ -58,31 +58,45 @@ const CASES: readonly Case[] = [
     target: '198.51.100.7',
     expected: NODE,
   },
-  { name: 'finds nothing on a link without addresses', expected: null },
-  { name: 'finds nothing in a /32 of unknown origin', addresses: ['192.0.2.9/32'], expected: null },
-  { name: 'finds nothing in an address that may float', addresses: ['192.0.2.9/24?'], expected: null },
-  { name: 'finds nothing in the address of a Service', addresses: [`${SERVICE}/24`], expected: null },
-  { name: 'finds nothing for IPv4 in an IPv6 address', addresses: ['2001:db8::1/64'], expected: null },
+  { name: 'returns null for a link without addresses', expected: null },
+  { name: 'returns null if the only address is a /32 of unknown origin', addresses: ['192.0.2.9/32'], expected: null },
+  { name: 'returns null if the only address may be floating', addresses: ['192.0.2.9/24?'], expected: null },
+  { name: 'returns null if the only address belongs to a Service', addresses: [`${SERVICE}/24`], expected: null },
+  {
+    name: 'returns null for an IPv4 target if the link has only an IPv6 address',
+    addresses: ['2001:db8::1/64'],
+    expected: null,
+  },
   {
     name: 'does not fall back to a secondary address if the target is the primary one',
     addresses: [`${NODE}/24`, '192.0.2.9/24'],
     target: NODE,
     expected: null,
   },
-  { name: 'uses the link-local address', link: { linkLocal: 'fe80::1' }, target: '2001:db8::9', expected: 'fe80::1' },
   {
-    name: 'finds nothing while the link-local address is tentative',
+    name: 'uses the link-local address for an IPv6 target',
+    link: { linkLocal: 'fe80::1' },
+    target: '2001:db8::9',
+    expected: 'fe80::1',
+  },
+  {
+    name: 'returns null while the link-local address is tentative',
     addresses: ['2001:db8::1/64'],
     target: '2001:db8::9',
     expected: null,
   },
   {
-    name: 'finds nothing in a link-local address that may float',
+    name: 'returns null if the link-local address may be floating',
     link: { linkLocal: 'fe80::1', linkLocalMayFloat: true },
     target: '2001:db8::9',
     expected: null,
   },
-  { name: 'finds nothing in a link-local target', link: { linkLocal: 'fe80::1' }, target: 'fe80::1', expected: null },
+  {
+    name: "returns null if the target is the link's own link-local address",
+    link: { linkLocal: 'fe80::1' },
+    target: 'fe80::1',
+    expected: null,
+  },
 ]
 
 for (const { name, addresses: texts = [], link, target = '192.0.2.100', expected } of CASES) {
@@ -96,7 +110,7 @@ for (const { name, addresses: texts = [], link, target = '192.0.2.100', expected
   })
 }
 
-test('selectProbeSource follows a change of the address of the Node on an unchanged link', () => {
+test('selectProbeSource notices a changed Node address on an unchanged link', () => {
   const link = linkOf(0, { name: 'eth0', addresses: [{ address: NODE, prefixBits: 32 }] }, 0)
   const sources = [null, NODE].map((nodeAddress) =>
     selectProbeSource(link, '192.0.2.100', { nodeAddress, isServiceAddress: () => false }),

@@ -12,7 +12,10 @@ import { protocolOf } from '../lib/neighbors.ts'
 import type { Link, LinkAddress } from '../lib/net.ts'
 import { type Cidr, contains, overlap, parseCidr, rangeOf } from '../lib/prefix.ts'
 
-/** What the cluster knows about the addresses of this node. Addresses are in canonical text. */
+/**
+ * Cluster information that distinguishes this node's permanent addresses from floating ones. Addresses are in canonical
+ * form.
+ */
 export type AddressRoles = Readonly<{
   /** The first IPv4 address of type InternalIP in the Node's `status.addresses`; null if there is none. */
   nodeAddress: string | null
@@ -45,12 +48,13 @@ export function selectProbeSource(link: Link, target: string, roles: AddressRole
 }
 
 /**
- * The kernel does not record who added an address, so floating addresses are recognised by their form. The Node's address
- * is permanent and comes first. Any other address counts only if it is the first one in its subnet: keepalived, kube-vip and
- * Pacemaker add a /32, or a further address in a subnet that the link already has.
+ * Returns the permanent IPv4 addresses of a link. The kernel does not record who added an address, so floating
+ * addresses are recognised heuristically. The Node's address is permanent and comes first. Any other address qualifies
+ * only if it is the first in its subnet, because keepalived, kube-vip and Pacemaker add a /32 or a further address in a
+ * subnet that the link already has.
  *
- * A kubelet without --node-ip may take a floating address for that of the Node. So the Node's address gives way if it has the
- * form of a floating one, and lies in the subnet of an address that does not.
+ * A kubelet without --node-ip may mistake a floating address for the Node's. The Node's address is therefore skipped if
+ * it appears to be floating and lies in the subnet of an address that does not.
  */
 function listPermanentAddresses({ addresses }: Link, nodeAddress: string | null): readonly Candidate[] {
   const candidates = addresses.flatMap((one) => {

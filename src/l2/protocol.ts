@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The differences between ARP and neighbour discovery: which links support them, and how an address is announced. */
+/** Protocol-specific operations for ARP and NDP: which links support each protocol, and how an address is announced. */
 import type { NeighborProtocol } from '../lib/neighbors.ts'
 import type { Link } from '../lib/net.ts'
 import { encode as encodeArp, gratuitous, putGratuitousIp } from './arp.ts'
@@ -7,10 +7,13 @@ import { encode as encodeNdp, unsolicited } from './ndp.ts'
 import { answersArp, answersNdp } from './scan.ts'
 
 export type Spoken = Readonly<{
-  /** For people. */
+  /** Human-readable name of the protocol. */
   name: string
   isSpokenOn(link: Link): boolean
-  /** Returns a function that makes one round of frames for an address. The frames are valid until its next call. */
+  /**
+   * Returns a function that builds one round of announcement frames for an address. The frames are valid until that
+   * function is called again.
+   */
   announcing(link: Link): (ip: string) => readonly Uint8Array[]
 }>
 
@@ -18,7 +21,8 @@ export const SPOKEN: Readonly<Record<NeighborProtocol, Spoken>> = {
   arp: {
     name: 'ARP',
     isSpokenOn: answersArp,
-    // Some neighbours accept only one of them. A thousand addresses may move at once, so only the address is changed.
+    // Send both a request and a reply, because some neighbours accept only one of them. The frames are reused and only
+    // the address is rewritten, because a thousand addresses may move at once.
     announcing({ mac }) {
       const frames = (['request', 'reply'] as const).map((operation) => encodeArp(gratuitous(operation, 0, mac ?? '')))
       return (ip) => {
@@ -36,7 +40,7 @@ export const SPOKEN: Readonly<Record<NeighborProtocol, Spoken>> = {
   },
 }
 
-/** An IPv4 address as a number of 32 bits. */
+/** Converts a dotted IPv4 address to a 32-bit number. */
 export function numberOf(ipv4: string): number {
   return ipv4.split('.').reduce((number, octet) => number * 256 + Number(octet), 0)
 }

@@ -63,7 +63,7 @@ function setUp(links: Link[], { exclude = [], repeatMs = 0 }: { exclude?: RegExp
   })
   responder.onSuspended((pausedMs) => suspensions.push(pausedMs))
   responder.onConflict((conflict) => conflicts.push(conflict))
-  /** Frames sent since the last call, as `eth1 request`. */
+  /** Returns the frames sent since the last call, formatted like `eth1 request`. */
   const sent = () =>
     reflex.sent.splice(0).map(({ index, frame }) => {
       const decoded = frame[12] === 0x08 ? decode(frame) : decodeNdp(frame)
@@ -99,7 +99,7 @@ function setUp(links: Link[], { exclude = [], repeatMs = 0 }: { exclude?: RegExp
 
 const ROUND = ['eth1 request', 'eth1 reply']
 
-test('a claim takes effect when the turn ends: answered, and announced in five rounds', async () => {
+test('L2Responder applies a claim at the end of the tick, replies to ARP, and sends five rounds of gratuitous ARP', async () => {
   const { responder, asks, sent, turn, clock } = setUp([link(1)])
   responder.set('ns/s', [claim()])
   assert.deepEqual(asks(1), [])
@@ -121,7 +121,7 @@ test('a claim takes effect when the turn ends: answered, and announced in five r
   assert.deepEqual(addresses, [{ ip: VIP, sinceMs: 0, requests: 1, replies: 1, gratuitous: 10 }])
 })
 
-test('an address is ours since we answer for it, also when Services that share it change', async () => {
+test('L2Responder keeps the start time of an address when the Services that share it change', async () => {
   const { responder, clock, turn } = setUp([link(1)])
   const since = () => responder.counters().addresses.map(({ sinceMs }) => sinceMs)
   clock.advance(1000)
@@ -140,7 +140,7 @@ test('an address is ours since we answer for it, also when Services that share i
   assert.deepEqual(since(), [2000])
 })
 
-test('a gratuitous frame names us as sender and target, for all to hear', async () => {
+test('L2Responder broadcasts gratuitous ARP with the claimed address as sender and target', async () => {
   const { responder, reflex, turn } = setUp([link(1)])
   responder.set('ns/s', [claim()])
   await turn()
@@ -150,7 +150,7 @@ test('a gratuitous frame names us as sender and target, for all to hear', async 
   )
 })
 
-test('a withdrawn address is silent, also in the middle of its rounds', async () => {
+test('L2Responder stops replying and cancels pending announcements when an address is withdrawn', async () => {
   const { responder, asks, sent, turn, clock } = setUp([link(1)])
   responder.set('ns/s', [claim()])
   await turn()
@@ -162,7 +162,7 @@ test('a withdrawn address is silent, also in the middle of its rounds', async ()
   assert.deepEqual(responder.counters().addresses, [])
 })
 
-test('what others have announced is announced again by us, once in the time that it takes', async () => {
+test('L2Responder.reannounce announces all addresses again, at most once per announcement sequence', async () => {
   const { responder, sent, turn, clock } = setUp([link(1)])
   responder.set('ns/s', [claim()])
   await turn()
@@ -177,7 +177,7 @@ test('what others have announced is announced again by us, once in the time that
   assert.deepEqual(sent(), ROUND)
 })
 
-test('every address is announced once more in each interval, where it is answered, and the log says nothing', async () => {
+test('L2Responder re-announces each address once per interval on its interfaces, without logging', async () => {
   const { responder, sent, turn, clock, lines } = setUp([link6(), link(2)], { repeatMs: 30_000 })
   responder.set('ns/s', [claim(['eth2']), claim('all', VIP6)])
   await turn()
@@ -194,7 +194,7 @@ test('every address is announced once more in each interval, where it is answere
   assert.deepEqual([sent(), lines], [[], []])
 })
 
-test('ten thousand addresses that are announced again make no burst', async () => {
+test('L2Responder spreads the periodic announcements of 10,000 addresses evenly', async () => {
   const { responder, reflex, turn, clock } = setUp([link(1)], { repeatMs: 10_000 })
   for (let i = 0; i < 10_000; i++) responder.set(`ns/s${i}`, [claim('all', `10.0.${i >> 8}.${i & 255}`)])
   await turn()
@@ -206,7 +206,7 @@ test('ten thousand addresses that are announced again make no burst', async () =
   }
 })
 
-test('while others take over, addresses are answered and not announced, by whatever reason', async () => {
+test('L2Responder keeps replying but sends no announcements after stopAnnouncing', async () => {
   const { responder, links, asks, sent, turn, clock } = setUp([link(1)], { repeatMs: 1000 })
   responder.set('ns/s', [claim()])
   await turn()
@@ -218,7 +218,7 @@ test('while others take over, addresses are answered and not announced, by whate
   assert.deepEqual([sent(), asks(1)], [[], ['eth1 reply']])
 })
 
-test('a second Service on the address keeps it, and announces nothing anew', async () => {
+test('L2Responder keeps an address without re-announcing it when another Service takes over the claim', async () => {
   const { responder, asks, sent, turn, clock } = setUp([link(1)])
   responder.set('ns/s', [claim()])
   await turn()
@@ -230,7 +230,7 @@ test('a second Service on the address keeps it, and announces nothing anew', asy
   assert.deepEqual([sent(), asks(1)], [[], ['eth1 reply']])
 })
 
-test('a claim for one interface is answered and announced there only', async () => {
+test('L2Responder replies and announces only on the interface that a claim names', async () => {
   const { responder, asks, sent, turn } = setUp([link(1), link(2)])
   responder.set('ns/s', [claim(['eth1'])])
   await turn()
@@ -239,7 +239,7 @@ test('a claim for one interface is answered and announced there only', async () 
   assert.equal(responder.counters().drops.arp.notOnInterface, 1)
 })
 
-test('an interface added to a claim hears the announcement; the others do not again', async () => {
+test('L2Responder announces only on the new interface when one is added to a claim', async () => {
   const { responder, sent, turn, asks } = setUp([link(1), link(2)])
   responder.set('ns/s', [claim(['eth1'])])
   await turn()
@@ -254,7 +254,7 @@ const ADVERTISED = ['eth1 advertisement from fe80::1 to ff02::1']
 const ANSWERED = [`eth1 advertisement from ${VIP6} to fe80::99`]
 const link6 = (fields: Partial<Link> = {}) => link(1, { linkLocal: 'fe80::1', ...fields })
 
-test('an IPv6 claim is answered by neighbour discovery, and announced in five rounds', async () => {
+test('L2Responder replies to neighbour solicitations for an IPv6 claim and sends five unsolicited advertisements', async () => {
   const { responder, solicits, asks, sent, turn, clock } = setUp([link6()])
   responder.set('ns/s', [claim('all', VIP6)])
   await turn()
@@ -268,7 +268,7 @@ test('an IPv6 claim is answered by neighbour discovery, and announced in five ro
   assert.deepEqual(solicits(1), [])
 })
 
-test('an advertisement that nobody asked for: to all, not solicited, overriding, with our MAC address', async () => {
+test("L2Responder sends unsolicited advertisements to all nodes with the override flag and the link's MAC address", async () => {
   const { responder, reflex, turn } = setUp([link6()])
   responder.set('ns/s', [claim('all', VIP6)])
   await turn()
@@ -276,7 +276,7 @@ test('an advertisement that nobody asked for: to all, not solicited, overriding,
   assert.deepEqual(decodeNdp(first?.frame ?? new Uint8Array()), unsolicited(VIP6, MAC(1), 'fe80::1'))
 })
 
-test('an address in other words is the same address', async () => {
+test('L2Responder treats different spellings of an IPv6 address as one address', async () => {
   const { responder, solicits, turn } = setUp([link6()])
   responder.set('ns/s', [claim('all', '2001:DB8:0::1'), claim('all', 'nonsense')])
   responder.set('ns/t', [claim('all', VIP6)])
@@ -288,7 +288,7 @@ test('an address in other words is the same address', async () => {
   )
 })
 
-test('a dual-stack claim: each family on the links that speak it', async () => {
+test('L2Responder announces each family of a dual-stack claim only on the links that support it', async () => {
   const { responder, sent, turn } = setUp([link6(), link(2)])
   responder.set('ns/s', [claim(), claim('all', VIP6)])
   await turn()
@@ -296,14 +296,14 @@ test('a dual-stack claim: each family on the links that speak it', async () => {
 })
 
 const NO_NDP: [string, Partial<Link>][] = [
-  ['without a link-local address, or with one that is still being checked', { linkLocal: null }],
-  ['that carries no frames to groups', { multicast: false }],
-  ['with NOARP', { noArp: true }],
-  ['in a bridge', { hasMaster: true }],
-  ['that is down', { up: false }],
+  ['has no usable link-local address', { linkLocal: null }],
+  ['does not support multicast', { multicast: false }],
+  ['has the NOARP flag', { noArp: true }],
+  ['is a bridge port', { hasMaster: true }],
+  ['is down', { up: false }],
 ]
 for (const [name, fields] of NO_NDP) {
-  test(`a link ${name}: no NDP until that has changed, then it is answered and announced`, async () => {
+  test(`L2Responder disables NDP while a link ${name}, and replies and announces once that changes`, async () => {
     const { responder, links, solicits, sent, turn, lines } = setUp([link6(fields)])
     responder.set('ns/s', [claim('all', VIP6)])
     await turn()
@@ -314,7 +314,7 @@ for (const [name, fields] of NO_NDP) {
   })
 }
 
-test('a link that loses its link-local address goes on with ARP', async () => {
+test('L2Responder keeps replying to ARP on a link that loses its link-local address', async () => {
   const { responder, links, solicits, asks, sent, turn } = setUp([link6()])
   responder.set('ns/s', [claim(), claim('all', VIP6)])
   await turn()
@@ -323,7 +323,7 @@ test('a link that loses its link-local address goes on with ARP', async () => {
   assert.deepEqual([solicits(1), asks(1)], [[], ['eth1 reply']])
 })
 
-test('another link-local address of the link is the source from then on', async () => {
+test('L2Responder sends advertisements from the new link-local address after it changes', async () => {
   const { responder, links, sent, turn, clock } = setUp([link6()])
   responder.set('ns/s', [claim('all', VIP6)])
   await turn()
@@ -333,7 +333,7 @@ test('another link-local address of the link is the source from then on', async 
   assert.deepEqual(sent(), ['eth1 advertisement from fe80::2 to ff02::1'])
 })
 
-test('another address of a link: nothing is said for it', async () => {
+test('L2Responder does not re-announce when an unrelated address is added to a link', async () => {
   const { responder, links, sent, turn, clock } = setUp([link6()])
   responder.set('ns/s', [claim(), claim('all', VIP6)])
   await turn()
@@ -344,7 +344,7 @@ test('another address of a link: nothing is said for it', async () => {
   assert.deepEqual(sent(), [])
 })
 
-test('after a pause both families are silent until confirmed', async () => {
+test('L2Responder suspends ARP and NDP after a process pause until confirm is called', async () => {
   const { responder, reflex, asks, solicits, sent, turn } = setUp([link6()])
   responder.set('ns/s', [claim(), claim('all', VIP6)])
   await turn()
@@ -358,15 +358,15 @@ test('after a pause both families are silent until confirmed', async () => {
 })
 
 const COMES_BACK: [string, Link[], Link[]][] = [
-  ['plugged in later', [], [link(1)]],
-  ['switched on later', [link(1, { up: false })], [link(1)]],
-  ['with its cable plugged in again', [link(1, { carrier: false })], [link(1)]],
-  ['leaving its bridge', [link(1, { hasMaster: true })], [link(1)]],
-  ['made anew under the same name', [link(7, { name: 'eth1', mac: MAC(1) })], [link(1)]],
-  ['with a new MAC address', [link(1, { mac: MAC(9) })], [link(1)]],
+  ['is added', [], [link(1)]],
+  ['comes up', [link(1, { up: false })], [link(1)]],
+  ['regains carrier', [link(1, { carrier: false })], [link(1)]],
+  ['leaves its bridge', [link(1, { hasMaster: true })], [link(1)]],
+  ['is re-created with the same name', [link(7, { name: 'eth1', mac: MAC(1) })], [link(1)]],
+  ['changes its MAC address', [link(1, { mac: MAC(9) })], [link(1)]],
 ]
 for (const [name, before, after] of COMES_BACK) {
-  test(`an interface ${name}: answered and announced, by name as well`, async () => {
+  test(`L2Responder replies and announces on a named interface after it ${name}`, async () => {
     const { responder, links, asks, sent, turn, clock } = setUp(before)
     responder.set('ns/s', [claim(['eth1'])])
     await turn()
@@ -378,7 +378,7 @@ for (const [name, before, after] of COMES_BACK) {
   })
 }
 
-test('an interface that goes takes its rounds along', async () => {
+test('L2Responder cancels the pending announcements of an interface that goes down', async () => {
   const { responder, links, sent, turn, clock } = setUp([link(1)])
   responder.set('ns/s', [claim()])
   await turn()
@@ -388,14 +388,14 @@ test('an interface that goes takes its rounds along', async () => {
   assert.deepEqual(sent(), [])
 })
 
-test('an excluded interface is left alone', async () => {
+test('L2Responder neither replies nor announces on an excluded interface', async () => {
   const { responder, asks, sent, turn } = setUp([link(1), link(2)], { exclude: [/^eth2$/] })
   responder.set('ns/s', [claim()])
   await turn()
   assert.deepEqual([sent(), asks(2)], [ROUND, []])
 })
 
-test('after a pause: silent, the owner is asked, and confirming announces again', async () => {
+test('L2Responder notifies its listener after a process pause, stays suspended, and re-announces on confirm', async () => {
   const { responder, reflex, suspensions, asks, sent, turn, clock } = setUp([link(1)])
   responder.set('ns/s', [claim()])
   await turn()
@@ -407,7 +407,7 @@ test('after a pause: silent, the owner is asked, and confirming announces again'
   assert.deepEqual([sent(), asks(1)], [ROUND, ['eth1 reply']])
 })
 
-test('a pause before anything was claimed takes nobody to confirm it, as there may be nobody yet', async () => {
+test('L2Responder resumes without confirmation after a pause that precedes the first claim', async () => {
   const { responder, reflex, suspensions, asks, sent, turn } = setUp([link(1)])
   reflex.wakeAfter(3000)
   responder.set('ns/s', [claim()])
@@ -415,7 +415,7 @@ test('a pause before anything was claimed takes nobody to confirm it, as there m
   assert.deepEqual([suspensions, sent(), asks(1)], [[3000], ROUND, ['eth1 reply']])
 })
 
-test('confirming first takes over what was decided in the same turn: what is no longer ours is not answered once', async () => {
+test('L2Responder.confirm applies pending changes first, so that a released address gets no reply', async () => {
   const { responder, reflex, turn } = setUp([link(1)])
   responder.set('a', [claim()])
   await turn()
@@ -425,7 +425,7 @@ test('confirming first takes over what was decided in the same turn: what is no 
   assert.deepEqual(reflex.counters().addresses, [])
 })
 
-test('a stranger with our address is reported, with the name of the link', async () => {
+test('L2Responder reports an address conflict with an external host, including the link name', async () => {
   const { responder, reflex, asks, turn, conflicts } = setUp([link6()])
   responder.set('ns/s', [claim(), claim('all', VIP6)])
   await turn()
@@ -437,7 +437,7 @@ test('a stranger with our address is reported, with the name of the link', async
   ])
 })
 
-test('a link that cannot be attached is reported once, retried, and the others work', async () => {
+test('L2Responder logs a failure to attach a link once, retries it, and keeps serving the other links', async () => {
   const { responder, reflex, links, lines, clock, asks, turn } = setUp([link(1)])
   let broken = true
   const attach = reflex.attach.bind(reflex)
@@ -459,7 +459,7 @@ test('a link that cannot be attached is reported once, retried, and the others w
   assert.ok(asks(2).length > 0)
 })
 
-test('trying a link again is no news of the others: what is claimed there is announced once', async () => {
+test('L2Responder does not re-announce on other links while it retries a failing link', async () => {
   const { responder, reflex, links, clock, sent, turn } = setUp([link6()])
   const attach = reflex.attach.bind(reflex)
   reflex.attach = (protocol, to) => {
@@ -473,14 +473,14 @@ test('trying a link again is no news of the others: what is claimed there is ann
   assert.equal(sent().length, 5 * ROUND.length)
 })
 
-test('a claim that nothing answers is said in one line', async () => {
+test('L2Responder logs one warning for a claim that has no usable interface', async () => {
   const { responder, lines, turn } = setUp([link(1)])
   responder.set('ns/s', [claim(['eth8', 'eth9'])])
   await turn()
   assert.match(lines.at(-1) ?? '', /nothing answers ARP for 192.0.2.1: eth8 does not exist; eth9 does not exist/)
 })
 
-test('ten thousand new addresses are announced in slices, each in full', async () => {
+test('L2Responder announces 10,000 new addresses in batches and completes all rounds', async () => {
   const { responder, reflex, turn, clock } = setUp([link(1)])
   for (let i = 0; i < 10_000; i++) responder.set(`ns/s${i}`, [claim('all', `10.0.${i >> 8}.${i & 255}`)])
   await turn()
@@ -489,7 +489,7 @@ test('ten thousand new addresses are announced in slices, each in full', async (
   assert.equal(reflex.sent.length, 10_000 * 10)
 })
 
-test('close: no answer, no round, and pending changes are forgotten', async () => {
+test('L2Responder.close stops replies and announcements and discards pending changes', async () => {
   const { responder, asks, sent, turn, clock } = setUp([link(1)])
   responder.set('ns/s', [claim()])
   await turn()
@@ -501,7 +501,7 @@ test('close: no answer, no round, and pending changes are forgotten', async () =
   assert.deepEqual([asks(1), sent()], [[], []])
 })
 
-test('a burst is one line of the log, however many addresses it announces and however often', async () => {
+test('L2Responder logs one line per batch of new addresses, regardless of the number of addresses and rounds', async () => {
   const links = [1, 2].map((index) => link(index, { linkLocal: `fe80::${index}` }))
   const { responder, clock, lines, turn } = setUp(links)
   lines.length = 0
@@ -521,7 +521,7 @@ test('a burst is one line of the log, however many addresses it announces and ho
 
 const numbers = (count: number) => new Set(Array.from({ length: count }, (_, index) => index))
 
-/** The results of `steps` calls, each a hundredth of the interval after the last one. */
+/** Advances the pacer in `steps` steps of one hundredth of its interval, and returns the items of each step. */
 const turns = (rotation: Rotation<number>, steps: number) => Array.from({ length: steps }, () => rotation.take(10))
 
 const SPREAD: readonly [count: number, most: number][] = [
@@ -532,7 +532,7 @@ const SPREAD: readonly [count: number, most: number][] = [
   [10_000, 100],
 ]
 for (const [count, most] of SPREAD) {
-  test(`each of ${count} once in the interval, and again in the next, at most ${most} together`, () => {
+  test(`RoundRobinPacer visits each of ${count} items once per interval, at most ${most} per step`, () => {
     const rotation = new Rotation(numbers(count), 1000)
     for (const _ of [1, 2]) {
       const taken = turns(rotation, 100)
@@ -542,7 +542,7 @@ for (const [count, most] of SPREAD) {
   })
 }
 
-test('what comes has its turn in the same round; what goes has none', () => {
+test('RoundRobinPacer includes added items and skips removed items in the current round', () => {
   const all = numbers(10)
   const rotation = new Rotation(all, 1000)
   assert.deepEqual(turns(rotation, 50).flat(), [0, 1, 2, 3, 4])
@@ -551,11 +551,11 @@ test('what comes has its turn in the same round; what goes has none', () => {
   assert.deepEqual(turns(rotation, 60).flat(), [5, 7, 8, 9, 10, 0])
 })
 
-test('after a pause not everything comes at once', () => {
+test('RoundRobinPacer returns only a tenth of the items after a long pause', () => {
   assert.equal(new Rotation(numbers(100), 1000).take(60_000).length, 10)
 })
 
-test('nothing is nothing, until there is something', () => {
+test('RoundRobinPacer returns nothing for an empty collection and resumes when an item is added', () => {
   const all = numbers(0)
   const rotation = new Rotation(all, 1000)
   assert.deepEqual(turns(rotation, 300).flat(), [])

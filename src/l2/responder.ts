@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Layer 2: answers ARP (RFC 826, with the probes of RFC 5227) and neighbour discovery (RFC 4861, RFC 4862) for the
- * addresses that Services claim, and announces new ones with gratuitous frames. The reflex answers. This class passes
- * on the claims, attaches the links, and sends the frames.
+ * The layer 2 responder. It replies to ARP (RFC 826, including RFC 5227 probes) and NDP (RFC 4861, RFC 4862) for the
+ * addresses that Services claim, and announces new addresses with gratuitous ARP and unsolicited neighbour
+ * advertisements. The native fast path sends the replies. This class passes the claims to it, attaches the links, and
+ * sends the announcements.
  */
 import type { Clock, Timer } from '../lib/clock.ts'
 import { formatIp, parseIp } from '../lib/ip.ts'
@@ -25,7 +26,7 @@ import { findUnusableInterfaces, localLinks, type NamePattern } from './scan.ts'
 
 type AddressCounters = Readonly<{
   ip: string
-  /** When this node began to answer for it, in milliseconds since 1970. */
+  /** When this node started announcing the address, in milliseconds since the Unix epoch. */
   sinceMs: number
   requests: number
   replies: number
@@ -34,7 +35,7 @@ type AddressCounters = Readonly<{
 
 type Counters = Readonly<{ addresses: AddressCounters[]; drops: NeighborDrops }>
 
-/** Another station claims an address of ours, on the link with this name. */
+/** An address conflict: the host with this MAC address uses an address that this node announces, on the named link. */
 export type Conflict = Readonly<{ ip: string; mac: string; link: string }>
 
 type ResponderOptions = Readonly<{
@@ -44,14 +45,17 @@ type ResponderOptions = Readonly<{
   log: Log
   /** Links whose names match one of these are ignored. */
   excludeInterfaces: readonly NamePattern[]
-  /** Each address is announced again once in this time; 0 or unset: never. */
+  /** Interval at which each address is announced again. 0 or unset disables the periodic announcements. */
   repeatMs?: number
 }>
 
 const RETRY_ATTACH_MS = 1000
-/** Repetitions are spread over this many parts of the interval. */
+/** Number of steps per interval over which periodic announcements are spread. */
 const REPEAT_PARTS = 100
 
+/**
+ * Replies to ARP and NDP requests for the addresses that Services claim on this node, and announces those addresses.
+ */
 export class Responder {
   readonly #options: ResponderOptions
   readonly #claims = new Claims()
@@ -64,7 +68,7 @@ export class Responder {
   #isSuspended = false
   #retrying: Timer | undefined
   #repeating: Timer | undefined
-  /** The counters at the time of `close`: they may still be read while the process ends. */
+  /** Snapshot of the counters taken by `close`, because they may still be read during shutdown. */
   #final: Counters | undefined
   #closed = false
   #againMs = Number.NEGATIVE_INFINITY
@@ -79,7 +83,8 @@ export class Responder {
     links.onChange(() => this.#rescan())
     reflex.listen({
       onSuspended: (pausedMs) => {
-        // At the start there may be no listener yet that could confirm. Without a claim, no address can have been lost.
+        // At startup there may be no listener to call `confirm` yet. Without any claim, no address can have moved to
+        // another node.
         if (this.#hasClaimed) this.#isSuspended = true
         else reflex.confirm()
         this.#tellSuspended(pausedMs)
@@ -92,17 +97,20 @@ export class Responder {
     if (options.repeatMs) this.#repeat(new Rotation(this.#claims, options.repeatMs), options.repeatMs / REPEAT_PARTS)
   }
 
-  /** The process was stopped, and is silent: the listener finds out what this node still owns, then calls `confirm`. */
+  /**
+   * Sets the listener for a pause of this process. The responder stays suspended until the listener has checked which
+   * addresses this node still owns and called `confirm`.
+   */
   onSuspended(listener: (pausedMs: number) => void): void {
     this.#tellSuspended = listener
   }
 
-  /** Whether it is silent until `confirm`. */
+  /** Returns whether replies and announcements are suspended until `confirm` is called. */
   get isSuspended(): boolean {
     return this.#isSuspended
   }
 
-  /** Another station claims an address of ours. Called at most some ten times a second, however often it does so. */
+  /** Adds a listener for address conflicts with other hosts. Calls are rate-limited to about ten per second. */
   onConflict(listener: (conflict: Conflict) => void): void {
     this.#conflictListeners.push(listener)
   }
@@ -114,12 +122,15 @@ export class Responder {
     return findUnusableInterfaces(protocol, interfaces, { links: links.list(), exclude, hasSocket })
   }
 
-  /** The listener is called after each new attempt to open a socket, when `findUnusable` may change although no link has. */
+  /**
+   * Adds a listener that is called after each retry to open a socket, because the result of `findUnusable` may then
+   * change without a link change.
+   */
   onSocketRetry(listener: () => void): void {
     this.#retryListeners.push(listener)
   }
 
-  /** Replaces the claims of a Service. All changes of one turn take effect together, at its end. */
+  /** Replaces the claims of a Service. All changes made in one tick take effect together, in a microtask. */
   set(service: string, claims: readonly Claim[]): void {
     if (claims.length > 0) this.#hasClaimed = true
     for (const change of this.#claims.set(service, claims.flatMap(canonical))) {
@@ -129,20 +140,23 @@ export class Responder {
     }
   }
 
-  /** Whether any Service claims the address, in canonical text. */
+  /** Returns whether any Service claims the address, which must be in canonical form. */
   has(ip: string): boolean {
     return this.#claims.get(ip) !== null
   }
 
-  /** Answers again after `onSuspended`, and announces the addresses that we still own. */
+  /** Resumes replying after a process pause, and re-announces the addresses that this node still owns. */
   confirm(): void {
-    this.#flush() // first the table: a stale address must not be answered even once
+    this.#flush() // Update the table first, so that no reply is sent for a stale address.
     this.#options.reflex.confirm()
     this.#isSuspended = false
     this.#announceAll()
   }
 
-  /** Announces our addresses again, because another station has claimed one. Ignored while rounds are pending. */
+  /**
+   * Re-announces all addresses because another host has announced one of them. Does nothing while the previous
+   * re-announcement is still running.
+   */
   announceAgain(): void {
     const nowMs = this.#options.clock.monotonicMs()
     if (this.#closed || nowMs - this.#againMs < (ROUNDS - 1) * ROUND_INTERVAL_MS) return
@@ -155,7 +169,10 @@ export class Responder {
     this.#announcer.run()
   }
 
-  /** Switches forget a MAC address before routers forget who has it. Without repetitions the traffic is then lost. */
+  /**
+   * Re-announces addresses periodically. Switches age out MAC table entries sooner than routers age out neighbour
+   * entries, after which traffic would be lost.
+   */
   #repeat(rotation: Rotation<Claim>, pauseMs: number): void {
     const { clock } = this.#options
     const startMs = clock.monotonicMs()
@@ -167,13 +184,16 @@ export class Responder {
     })
   }
 
-  /** Other nodes are about to take over: answers, but announces nothing, which would bring the traffic back. */
+  /**
+   * Stops announcing but keeps replying, in preparation for a takeover by other nodes. An announcement would draw the
+   * traffic back.
+   */
   handOver(): void {
     this.#announcer.stop()
     this.#repeating?.cancel()
   }
 
-  /** Tells the reflex that the program is alive and calls this again within `withinMs`; see lib/neighbors.ts. */
+  /** Resets the fast path's watchdog. The caller must call this again within `withinMs`. */
   beat(withinMs: number): void {
     this.#options.reflex.beat(withinMs)
   }
@@ -193,7 +213,7 @@ export class Responder {
     }
   }
 
-  /** Withdraws all addresses: nothing is answered after this returns. Closes the reflex and the links. */
+  /** Withdraws all addresses and closes the fast path and the link monitor. No reply is sent after this returns. */
   close(): void {
     this.#final = this.counters()
     this.#closed = true
@@ -240,7 +260,7 @@ export class Responder {
     if (this.#closed) return
     const { links, clock, excludeInterfaces } = this.#options
     const local = localLinks(links.list(), excludeInterfaces)
-    // Both protocols, even if the first one fails.
+    // Rescan both protocols, even if the first one fails.
     const failed = (['arp', 'ndp'] as const).filter((protocol) => this.#rescanFor(protocol, local)).length > 0
     this.#announcer.run()
     this.#retrying?.cancel()
@@ -252,7 +272,7 @@ export class Responder {
     for (const listener of this.#retryListeners) listener()
   }
 
-  /** Returns whether a link could not be attached. */
+  /** Rescans the links for one protocol. Returns whether any link could not be attached. */
   #rescanFor(protocol: NeighborProtocol, local: ReadonlyMap<string, Link>): boolean {
     const ports = this.#ports[protocol]
     const { fresh, moved, failed } = ports.rescan(local)
@@ -276,7 +296,7 @@ export class Responder {
   }
 }
 
-/** The claim with its address in canonical text; none if the address is invalid. */
+/** Returns the claim with its address in canonical form, or an empty list if the address is invalid. */
 function canonical(claim: Claim): Claim[] {
   const parsed = parseIp(claim.ip)
   if (!parsed) return []
@@ -284,22 +304,27 @@ function canonical(claim: Claim): Claim[] {
   return [ip === claim.ip ? claim : { ...claim, ip }]
 }
 
-/** Visits each item once per interval, at a time of its own: ten thousand together would be a burst. */
+/**
+ * Visits each item of a collection once per interval, spread evenly over time, so that ten thousand items cause no
+ * burst.
+ */
 export class Rotation<T> {
   readonly #all: Iterable<T> & Readonly<{ size: number }>
   readonly #intervalMs: number
   #rest: Iterator<T>
-  /** The time since the last item was due, times the number of items. */
+  /** Time since the last item was due, multiplied by the number of items. */
   #passedMs = 0
 
-  /** `all` is read during the rotation, so it may change. */
+  /** Creates a pacer for a live collection, which may change between calls. */
   constructor(all: Iterable<T> & Readonly<{ size: number }>, intervalMs: number) {
     this.#all = all
     this.#intervalMs = intervalMs
     this.#rest = all[Symbol.iterator]()
   }
 
-  /** The items that became due in this time. After a long pause only some of the missed ones are returned. */
+  /**
+   * Returns the items that became due during `passedMs`. After a long pause, at most a tenth of the items is returned.
+   */
   take(passedMs: number): T[] {
     this.#passedMs += this.#all.size * Math.min(passedMs, this.#intervalMs / 10)
     const due: T[] = []

@@ -8,58 +8,59 @@ import { answersArp, answersNdp, findUnusableInterfaces, localLinks } from './sc
 
 const ANSWERS: [string, Partial<Link>, boolean][] = [
   ['an Ethernet link that is up', {}, true],
-  ['a link without cable: answers when it comes back', { carrier: false }, true],
+  ['a link without carrier, so that it replies once carrier returns', { carrier: false }, true],
   ['a link that is down', { up: false }, false],
-  ['a member of a bridge or bond', { hasMaster: true }, false],
+  ['a port of a bridge or bond', { hasMaster: true }, false],
   ['a link with NOARP', { noArp: true }, false],
   ['a point-to-point link', { broadcast: false }, false],
   ['a link without an Ethernet address', { mac: null }, false],
 ]
 for (const [name, fields, expected] of ANSWERS) {
-  test(`${expected ? 'ARP' : 'no ARP'} on ${name}`, () => assert.equal(answersArp(buildLink(fields)), expected))
+  test(`layer 2 mode uses ${expected ? 'ARP' : 'no ARP'} on ${name}`, () =>
+    assert.equal(answersArp(buildLink(fields)), expected))
 }
 
 const MACS: [string, string, boolean][] = [
-  ['VRRP for IPv4, and CARP', '00:00:5e:00:01:33', false],
+  ['VRRP for IPv4 and CARP', '00:00:5e:00:01:33', false],
   ['VRRP for IPv6', '00:00:5e:00:02:ff', false],
-  ['CARP that balances', '01:00:5e:00:01:01', false],
+  ['load-balancing CARP', '01:00:5e:00:01:01', false],
   ['HSRP', '00:00:0c:07:ac:01', false],
   ['HSRP version 2', '00:00:0c:9f:ff:ff', false],
   ['HSRP for IPv6', '00:05:73:a0:0f:ff', false],
   ['GLBP', '00:07:b4:03:ff:04', false],
-  ['a card, next to the range of VRRP', '00:00:5e:00:53:01', true],
-  ['a card, next to the range of HSRP version 2', '00:00:0c:9f:ef:ff', true],
-  ['a card, next to the range of HSRP for IPv6', '00:05:73:a0:10:00', true],
+  ['a NIC just outside the VRRP range', '00:00:5e:00:53:01', true],
+  ['a NIC just outside the HSRP version 2 range', '00:00:0c:9f:ef:ff', true],
+  ['a NIC just outside the HSRP range for IPv6', '00:05:73:a0:10:00', true],
 ]
 for (const [name, mac, isUsed] of MACS) {
-  test(`a link with a MAC address of ${name} is ${isUsed ? 'used' : 'not used'}`, () =>
+  test(`filterExcludedLinks: a link with the MAC address of ${name} is ${isUsed ? 'used' : 'not used'}`, () =>
     assert.equal(localLinks([buildLink({ mac })], []).has('eth0'), isUsed))
 }
 
 const SOLICITED: [string, Partial<Link>, boolean][] = [
   ['an Ethernet link that is up, with a link-local address', {}, true],
-  ['a link without cable: answers when it comes back', { carrier: false }, true],
-  ['a link that broadcasts nothing', { broadcast: false }, true],
-  ['a link without a link-local address that is in use', { linkLocal: null }, false],
-  ['a link that carries no frames to groups', { multicast: false }, false],
+  ['a link without carrier, so that it replies once carrier returns', { carrier: false }, true],
+  ['a link without broadcast support', { broadcast: false }, true],
+  ['a link without a usable link-local address', { linkLocal: null }, false],
+  ['a link without multicast support', { multicast: false }, false],
   ['a link that is down', { up: false }, false],
-  ['a member of a bridge or bond', { hasMaster: true }, false],
+  ['a port of a bridge or bond', { hasMaster: true }, false],
   ['a link with NOARP', { noArp: true }, false],
   ['a link without an Ethernet address', { mac: null }, false],
 ]
 for (const [name, fields, expected] of SOLICITED) {
-  test(`${expected ? 'NDP' : 'no NDP'} on ${name}`, () =>
+  test(`layer 2 mode uses ${expected ? 'NDP' : 'no NDP'} on ${name}`, () =>
     assert.equal(answersNdp(buildLink({ linkLocal: 'fe80::1', ...fields })), expected))
 }
 
 const EXCLUDES: [string, RegExp[], string[]][] = [
-  ['no pattern', [], ['eth0', 'veth12', 'lo']],
-  ['anchored patterns', [/^veth.*/, /^lo$/], ['eth0']],
-  ['a pattern finds its text anywhere in the name', [/eth/], ['lo']],
-  ['a pattern with memory finds it every time', [/eth/g], ['lo']],
+  ['keeps all links if there is no pattern', [], ['eth0', 'veth12', 'lo']],
+  ['excludes links that match anchored patterns', [/^veth.*/, /^lo$/], ['eth0']],
+  ['matches an unanchored pattern anywhere in the name', [/eth/], ['lo']],
+  ['matches a pattern with the global flag against every name', [/eth/g], ['lo']],
 ]
 for (const [name, exclude, expected] of EXCLUDES) {
-  test(`excluded by name: ${name}`, () => {
+  test(`filterExcludedLinks ${name}`, () => {
     const links = ['eth0', 'veth12', 'lo'].map((of, index) => buildLink({ name: of, index, up: false }))
     assert.deepEqual([...localLinks(links, exclude).keys()], expected)
   })

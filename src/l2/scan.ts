@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Selects the links that Layer 2 may use. */
+/** Selects the network interfaces that layer 2 mode may use. */
 import type { NeighborProtocol } from '../lib/neighbors.ts'
 import { hasVirtualMac, type Link } from '../lib/net.ts'
 import type { UnusableInterface, UnusableReason } from '../lib/unusable-interface.ts'
 
-/** A regular expression or an equivalent, which returns the position of its match in the name, or -1. */
+/**
+ * A regular expression, or an equivalent object, that returns the position of its match in an interface name, or -1.
+ */
 export type NamePattern = Readonly<{ [Symbol.search](name: string): number }>
 
 /**
- * The links, by name, that no exclude pattern matches and that have no virtual MAC address, up or down. `interfaces` of
- * an advertisement may name them.
+ * Returns, by name, the links that match no exclude pattern and have no virtual MAC address, whether they are up or
+ * down. These are the links that `spec.interfaces` of an L2Advertisement may name.
  */
 export function localLinks(links: readonly Link[], exclude: readonly NamePattern[]): Map<string, Link> {
   return new Map(links.filter((link) => checkExclusion(link, exclude) === null).map((link) => [link.name, link]))
@@ -21,11 +23,11 @@ function checkExclusion(link: Link, exclude: readonly NamePattern[]): UnusableRe
 }
 
 /**
- * The one definition of a usable interface, for the responder and for the election. Returns why the protocol is not
- * answered on the link, or null if it is.
+ * Checks whether ARP or NDP can be answered on a link. Returns the reason why not, or null if it can. Both the
+ * responder and the election use this definition of a usable interface.
  *
- * The link must be an Ethernet interface that is up. For a port of a bridge, bond or VRF, the interface above it answers.
- * ARP needs no address on the link, but neighbour advertisements are sent from its link-local address.
+ * The link must be an Ethernet interface that is up. For a port of a bridge, bond or VRF, the master interface replies
+ * instead. ARP needs no address on the link, but neighbour advertisements are sent from its link-local address.
  */
 export function checkLink(
   link: Link,
@@ -43,17 +45,17 @@ export function checkLink(
   return link.linkLocal === null ? 'noLinkLocal' : null
 }
 
-/** Whether ARP is answered on the link, unless it is excluded by name. */
+/** Returns whether ARP can be answered on a link, disregarding exclusion by name. */
 export function answersArp(link: Link): boolean {
   return checkLink(link, 'arp') === null
 }
 
-/** Whether neighbour discovery is answered on the link, unless it is excluded by name. */
+/** Returns whether NDP can be answered on a link, disregarding exclusion by name. */
 export function answersNdp(link: Link): boolean {
   return checkLink(link, 'ndp') === null
 }
 
-/** The links of a node, and whether its responder has a socket for the protocol on the link with a name. */
+/** The links of a node, the exclude patterns, and a test for whether the responder has a socket on a named link. */
 type ResponderLinks = Readonly<{
   links: readonly Link[]
   exclude: readonly NamePattern[]
@@ -84,7 +86,7 @@ export function findUnusableInterfaces(
   return [explain((ethernet.find(({ addresses }) => addresses.length > 0) ?? ethernet[0])?.name ?? '')]
 }
 
-/** Whether clients can reach this node by the link now: it has a carrier, and ARP is answered on it. */
+/** Returns whether clients can currently reach this node over a link, which requires carrier and ARP support. */
 export function isPlugged(link: Link): boolean {
   return link.carrier && answersArp(link)
 }

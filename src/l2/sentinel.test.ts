@@ -8,12 +8,15 @@ const STRANGER = '02:00:00:00:00:ff'
 const OTHER = '02:00:00:00:00:fe'
 const MEMBER = '02:00:00:00:00:01'
 
-/** The address becomes ours or is released at this time, or a station claims it, with the expected result. */
+/**
+ * A step at a given time: the address is claimed or released, or a host sends a conflicting frame with the expected
+ * result.
+ */
 type Step = readonly [atMs: number, what: string, verdict?: ConflictVerdict]
 
 const STORIES: [string, readonly Step[], frames: number | null][] = [
   [
-    'once is nothing',
+    'AddressConflictDetector does not report a single conflicting frame',
     [
       [0, 'owned'],
       [9000, STRANGER, 'noted'],
@@ -21,7 +24,7 @@ const STORIES: [string, readonly Step[], frames: number | null][] = [
     0,
   ],
   [
-    'again within 2 s is nothing',
+    'AddressConflictDetector does not report a second frame within 2 s',
     [
       [0, 'owned'],
       [9000, STRANGER, 'noted'],
@@ -30,7 +33,7 @@ const STORIES: [string, readonly Step[], frames: number | null][] = [
     0,
   ],
   [
-    'again after more than 2 s counts',
+    'AddressConflictDetector reports a second frame after more than 2 s',
     [
       [0, 'owned'],
       [9000, STRANGER, 'noted'],
@@ -39,7 +42,7 @@ const STORIES: [string, readonly Step[], frames: number | null][] = [
     1,
   ],
   [
-    'a fail-over: the former owner is heard for 2 s',
+    'AddressConflictDetector tolerates frames from the previous owner for 2 s after a failover',
     [
       [0, 'owned'],
       [1, STRANGER, 'noted'],
@@ -49,7 +52,7 @@ const STORIES: [string, readonly Step[], frames: number | null][] = [
     0,
   ],
   [
-    'it is told once a minute, and each frame counts',
+    'AddressConflictDetector reports a conflict once a minute and counts every frame',
     [
       [0, 'owned'],
       [0, STRANGER, 'noted'],
@@ -61,7 +64,7 @@ const STORIES: [string, readonly Step[], frames: number | null][] = [
     4,
   ],
   [
-    'a thief with another MAC address in each frame',
+    'AddressConflictDetector detects an attacker that changes its MAC address in each frame',
     [
       [0, 'owned'],
       [0, STRANGER, 'noted'],
@@ -72,7 +75,7 @@ const STORIES: [string, readonly Step[], frames: number | null][] = [
     2,
   ],
   [
-    'a member never counts',
+    'AddressConflictDetector ignores frames from memberlist members',
     [
       [0, 'owned'],
       [0, MEMBER, 'ignored'],
@@ -81,7 +84,7 @@ const STORIES: [string, readonly Step[], frames: number | null][] = [
     0,
   ],
   [
-    'an address that is not ours',
+    'AddressConflictDetector ignores an address that this node does not own',
     [
       [0, STRANGER, 'ignored'],
       [9000, STRANGER, 'ignored'],
@@ -89,7 +92,7 @@ const STORIES: [string, readonly Step[], frames: number | null][] = [
     null,
   ],
   [
-    'what was heard before it was ours does not count',
+    'AddressConflictDetector disregards frames from before the address was reclaimed',
     [
       [0, 'owned'],
       [0, STRANGER, 'noted'],
@@ -103,7 +106,7 @@ const STORIES: [string, readonly Step[], frames: number | null][] = [
     1,
   ],
   [
-    'given up, it has no conflict',
+    'AddressConflictDetector clears the conflict of a released address',
     [
       [0, 'owned'],
       [0, STRANGER, 'noted'],
@@ -114,7 +117,7 @@ const STORIES: [string, readonly Step[], frames: number | null][] = [
     null,
   ],
   [
-    'owned twice is owned since the first time',
+    'AddressConflictDetector keeps its state when an address is tracked twice',
     [
       [0, 'owned'],
       [0, STRANGER, 'noted'],
@@ -136,7 +139,7 @@ for (const [title, steps, frames] of STORIES) {
   })
 }
 
-test('active: what counts and was heard within a minute, with its times', () => {
+test('AddressConflictDetector.listActive returns confirmed conflicts of the last minute with their timestamps', () => {
   const sentinel = new Sentinel({ isMember: () => false })
   const claim = { ip: IP, mac: STRANGER, link: 'eth0' }
   sentinel.owned(IP)
@@ -146,12 +149,12 @@ test('active: what counts and was heard within a minute, with its times', () => 
   sentinel.seen({ ...claim, link: 'eth1' }, 5000)
   const expected = { ip: IP, mac: STRANGER, link: 'eth1', sinceMs: 1000, lastMs: 5000, count: 2 }
   assert.deepEqual([...sentinel.active(65_000)], [expected])
-  assert.deepEqual([...sentinel.active(65_001)], [], 'a minute ago')
+  assert.deepEqual([...sentinel.active(65_001)], [], 'the last frame is more than a minute old')
   sentinel.released(IP)
-  assert.deepEqual([...sentinel.active(5000)], [], 'not ours')
+  assert.deepEqual([...sentinel.active(5000)], [], 'the address was released')
 })
 
-test('two stray frames more than an hour apart are no conflict', () => {
+test('AddressConflictDetector does not report two frames that are more than an hour apart', () => {
   const sentinel = new Sentinel({ isMember: () => false })
   const claim = { ip: IP, mac: STRANGER, link: 'eth0' }
   sentinel.owned(IP)

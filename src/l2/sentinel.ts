@@ -1,39 +1,45 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Detects that another station claims an address of ours (a conflict in RFC 5227 §2.4). It never causes frames to be
- * sent: two stations that defend one address flood a network.
+ * Address conflict detection (RFC 5227 §2.4): detects that another host uses an address that this node announces. It
+ * never triggers any frames, because two hosts that both defend an address flood the network.
  *
- * Claims count if they continue for more than 2 s while we own the address: after a fail-over the previous owner may still
- * be heard for a moment. Members of our ring are such owners, and never count. All other stations count together, because
- * one that has stolen the address can use another MAC address in each frame.
+ * A conflict must persist for more than 2 s while this node owns the address, because the previous owner may briefly
+ * keep sending after a failover. Frames from memberlist members, which are such previous owners, are always ignored.
+ * All other hosts are treated as one, because an attacker can use a different MAC address in each frame.
  */
 import type { Conflict } from './responder.ts'
 
-/** `ignored`: not our address, or a member's claim. `noted`: too early, or reported recently. `report`: report it. */
+/**
+ * Result of observing a conflicting frame. `ignored`: this node does not own the address, or the sender is a memberlist
+ * member. `noted`: the conflict is too recent or was reported recently. `report`: the caller should report it.
+ */
 export type ConflictVerdict = 'ignored' | 'noted' | 'report'
 
-/** Others claim an address of ours. The station is the last one; the times are those that were passed to `seen`. */
+/**
+ * An ongoing address conflict. The MAC address is that of the last conflicting frame, and the times are those passed to
+ * `seen`.
+ */
 export type ActiveConflict = Conflict & Readonly<{ sinceMs: number; lastMs: number; count: number }>
 
-/** Null: nobody else has claimed it. */
+/** Conflict state of one owned address. `conflict` is null if no other host has used the address. */
 type Claimed = { conflict: Conflict | null; sinceMs: number; lastMs: number; count: number; reportedMs: number }
 
 const LASTS_MS = 2000
 const REPORT_EVERY_MS = 60_000
 const ACTIVE_MS = 60_000
-/** Two stray frames within this time are a conflict. */
+/** Time after which an earlier conflicting frame is forgotten. Two frames within this time make a conflict. */
 const FORGOTTEN_MS = 3_600_000
 
 export class Sentinel {
   readonly #isMember: (mac: string) => boolean
-  /** The addresses that are ours, in canonical text. */
+  /** The addresses that this node owns, in canonical form. */
   readonly #owned = new Map<string, Claimed>()
 
   constructor(options: Readonly<{ isMember(mac: string): boolean }>) {
     this.#isMember = (mac) => options.isMember(mac)
   }
 
-  /** The address, in canonical text, is ours from now on. Ignored if it already was. */
+  /** Starts conflict detection for an address in canonical form. Does nothing if the address is already tracked. */
   owned(ip: string): void {
     if (this.#owned.has(ip)) return
     this.#owned.set(ip, {
@@ -45,12 +51,12 @@ export class Sentinel {
     })
   }
 
-  /** The address is not ours any more. Its counter is removed. */
+  /** Stops conflict detection for an address and discards its counter. */
   released(ip: string): void {
     this.#owned.delete(ip)
   }
 
-  /** A station claims an address in a frame. Returns `report` at most once a minute for each address. */
+  /** Records a frame in which another host uses an address. Returns `report` at most once a minute per address. */
   seen(conflict: Conflict, nowMs: number): ConflictVerdict {
     const claimed = this.#owned.get(conflict.ip)
     if (!claimed || this.#isMember(conflict.mac)) return 'ignored'
@@ -63,14 +69,14 @@ export class Sentinel {
     return 'report'
   }
 
-  /** Conflicts that were seen within the last minute. */
+  /** Yields the conflicts observed within the last minute. */
   *active(nowMs: number): Generator<ActiveConflict> {
     for (const { conflict, sinceMs, lastMs, count } of this.#owned.values()) {
       if (conflict && count > 0 && nowMs - lastMs <= ACTIVE_MS) yield { ...conflict, sinceMs, lastMs, count }
     }
   }
 
-  /** The number of conflicting frames that counted, for each address of ours, since it became ours. */
+  /** Yields each tracked address with its number of conflicting frames, excluding those of a conflict's first 2 s. */
   *counts(): Generator<[ip: string, frames: number]> {
     for (const [ip, { count }] of this.#owned) yield [ip, count]
   }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Exponential backoff with jitter. Callers keep their own failure counts and timers. */
 
-/** The first and the longest delay of an exponential backoff, in milliseconds. */
+/** The initial and maximum delay of an exponential backoff, in milliseconds. */
 export type BackoffPolicy = Readonly<{ initialMs: number; maxMs: number }>
 
 /**

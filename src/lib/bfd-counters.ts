@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Counters of the BFD reflex. */
+/** Packet counters of the BFD fast path. */
 
 /**
- * `controlIn`: packets with our discriminator, also reported ones. Strangers do not know it. `echoIn`: our echoes that
- * came back; `looped`: the other side's.
+ * Packet counters of one BFD session. `controlIn` counts control packets that carry the local discriminator, which
+ * off-path hosts do not know, including those reported to JavaScript. `echoIn` counts local echo packets that returned,
+ * and `looped` counts the peer's echo packets that were sent back.
  */
 export type BfdSessionCounters = Readonly<{
   controlIn: number
@@ -15,15 +16,15 @@ export type BfdSessionCounters = Readonly<{
 
 export type BfdReflexCounters = Readonly<{
   sent: number
-  /** Packets that could not be sent: no route, a full queue, the link down. */
+  /** Packets that could not be sent because there was no route, the queue was full or the link was down. */
   unsent: number
   accepted: number
   told: number
-  /** Dropped, because the seal of a session was missing or wrong, or the packet was not later than an accepted one. */
+  /** Packets dropped because their authentication tag was missing or wrong, or because they were replayed. */
   unproven: number
   /**
-   * Packets that arrived and were not reported, by reason: TTL too low, above the limit for reports and echoes, longer
-   * than any valid packet, on another interface than the session's.
+   * Received packets that were dropped, by reason: TTL too low, rate limit for reports and echoes exceeded, longer than
+   * any valid packet, or received on an interface other than the session's.
    */
   dropped: Readonly<Record<'ttl' | 'flood' | 'oversized' | 'interface', number>>
 }>

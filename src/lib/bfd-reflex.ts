@@ -1,137 +1,155 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The part of BFD that must be on time however busy the process is: it sends the packet of each session at its
- * interval, and detects silence of the other side. `os/` runs it in its own thread, `test/sim/` in memory.
+ * Interface of the BFD fast path: the part of BFD that must stay on time however busy the event loop is. It transmits
+ * each session's packet at its interval and detects when the peer's packets stop. The Linux implementation runs in a
+ * native thread; the simulator has an in-memory one.
  *
- * The reflex knows no protocol: it sends given bytes, and compares received bytes. It reports only unexpected packets
- * and missed deadlines.
+ * The fast path does not parse BFD. It sends given bytes and compares received bytes, and reports only unexpected
+ * packets and expired detection timers.
  */
 import type { BfdReflexCounters, BfdSessionCounters } from './bfd-counters.ts'
 import type { SocketAddress } from './sockets.ts'
 
-/** Number of a socket or session within one reflex; never reused. */
+/** Identifier of a socket or session within one BFD fast path. It is never reused. */
 export type ReflexId = number
 
 export type BfdArrival = Readonly<{
   socket: ReflexId
-  /** Null if no session has that source (and discriminator, if set). */
+  /** The matching session, or null if none has this source (and discriminator, if it is set). */
   session: ReflexId | null
   from: SocketAddress
-  /** TTL or hop limit on arrival; null if the kernel does not tell. */
+  /** TTL or hop limit of the received packet, or null if the kernel did not report it. */
   ttl: number | null
-  /** At most 256 bytes. */
+  /** UDP payload of at most 256 bytes. */
   bytes: Uint8Array
 }>
 
 export type BfdReflexListener = Readonly<{
   /**
-   * An unexpected packet arrived. At most 100 per second are reported for each source, and 1,000 for all sources
-   * without a session. At most 8 packets of each session and 64 others wait for this call. Packets beyond these limits
-   * are counted and dropped.
+   * Called for a packet that differs from the expected one. Reports are rate limited to 100 per second for each source
+   * and 1,000 per second for all sources without a session. At most 8 packets per session and 64 other packets are
+   * queued for this callback. Packets beyond these limits are counted and dropped.
    */
   onPacket(arrival: BfdArrival): void
-  /** No expected packet came for `detectUs`; reported once, until a packet is accepted or the session changes. */
+  /**
+   * Called when no expected packet has arrived for `detectUs`. It is not called again until a packet is accepted or the
+   * session is updated.
+   */
   onSilence(session: ReflexId): void
-  /** None of our echoes has come back for `detectUs`. Reported once, until the echo is changed. */
+  /**
+   * Called when no echo packet has returned for `detectUs`. It is not called again until the echo configuration
+   * changes.
+   */
   onEchoSilence?(session: ReflexId): void
   /**
-   * The thread ran `pausedMs` late. Each deadline was postponed by that time, but by no more than one `detectUs` for
-   * several pauses in a row. After a pause longer than `detectUs`, it starts again.
+   * Called when the fast path thread ran `pausedMs` late. Each detection deadline is extended by that time, but by at
+   * most one `detectUs` across consecutive stalls. After a stall longer than `detectUs`, the detection timer restarts.
    */
   onPaused(pausedMs: number): void
 }>
 
 export type BfdSession = Readonly<{
-  /** Sent at every interval; empty: nothing is sent. At most 256 bytes, like `expected`. */
+  /** Packet to transmit at every interval, or empty to send nothing. Like `expected`, it has at most 256 bytes. */
   packet: Uint8Array
   /**
-   * Interval between packets in microseconds, before jitter: each wait is 75 to 100 % of it, or to 90 % with
-   * `detectMult` 1 (RFC 5880 §6.8.7), and at least 1 ms. 0: packets are sent only with `now`.
+   * Transmit interval in microseconds, before jitter. Each actual interval is 75 to 100 % of it, or 75 to 90 % if
+   * `detectMult` is 1 (RFC 5880 §6.8.7), and at least 1 ms. If 0, packets are sent only by `setSession` with `now`.
    */
   intervalUs: number
   detectMult: number
-  /** Silence of this length, in microseconds, is reported; 0: never. */
+  /** Detection time in microseconds, or 0 to disable detection. */
   detectUs: number
-  /** Packets equal to this one renew the deadline and are not reported. Empty: every packet is reported. */
+  /**
+   * Expected packet. A matching packet resets the detection timer and is not reported. If empty, every packet is
+   * reported.
+   */
   expected: Uint8Array
 }>
 
 export type BfdPeer = Readonly<{
   to: SocketAddress
-  /** Source port of the peer; null: any. */
+  /** Expected source port of the peer, or null to accept any. */
   remotePort: number | null
-  /** Our discriminator. The peer repeats it in bytes 8 to 11 once it knows it; before that, they are 0. */
+  /**
+   * Local discriminator. The peer echoes it in bytes 8 to 11 (Your Discriminator), which are 0 until it has learned it.
+   */
   discriminator: number
-  /** Packets with a lower TTL are dropped: 255 for one hop (RFC 5881 §5), 0 for no limit. */
+  /** Minimum TTL of accepted packets: 255 for single-hop sessions (RFC 5881 §5), or 0 for no limit. */
   minTtl: number
   /**
-   * Sends from a separate socket with this address and a free port of 49152 to 65535 (RFC 5881 §4). Default: the socket
-   * on which the session is opened. That socket receives the packets in either case.
+   * If set, packets are sent from a separate socket with this address and a free port from 49152 to 65535 (RFC 5881
+   * §4). By default they are sent from the session's socket, which receives packets in either case.
    */
   source?: Readonly<{ address: string }>
-  /** Interface or VRF device to which both directions are limited; required for a link-local address. */
+  /** Interface or VRF device to which sending and receiving are bound. It is required for a link-local address. */
   device?: string
-  /** Default: packets are not sealed. */
+  /** Keys for packet authentication. By default, packets are not authenticated. */
   seal?: BfdSeal
 }>
 
 /**
- * Keys of 16 bytes that both ends have, one for each direction. They add 16 bytes to each packet, which prove its
- * sender and that it is later than all accepted ones. The packets in this interface are without these bytes. Any other
- * packet to that socket is dropped and counted.
+ * Shared 16-byte keys that authenticate BFD packets, one per direction. The fast path appends 16 bytes to each packet
+ * to prove its sender and prevent replay; packets in this interface exclude those bytes. Any other packet to the socket
+ * is dropped and counted.
  */
 export type BfdSeal = Readonly<{ sendKey: Uint8Array; receiveKey: Uint8Array }>
 
-/** Our packets that the other side should send back (RFC 5880 §6.4, RFC 5881 §4), on UDP port 3785. */
+/**
+ * Configuration of the BFD Echo function (RFC 5880 §6.4, RFC 5881 §4): packets to UDP port 3785 that the peer loops
+ * back.
+ */
 export type BfdEcho = Readonly<{
-  /** Interval between packets in microseconds, before jitter. */
+  /** Echo transmit interval in microseconds, before jitter. */
   intervalUs: number
-  /** If none of our packets comes back for this time, in microseconds, `onEchoSilence` is called once. */
+  /** Echo detection time in microseconds. If no echo packet returns within it, `onEchoTimeout` is called once. */
   detectUs: number
 }>
 
 export interface BfdReflex {
   listen(listener: BfdReflexListener): void
   /**
-   * Binds a UDP socket for sending and receiving; `ttl` is for sent packets. A wildcard address receives only its own
-   * family. Throws Fault<NetworkFault>, or `noLink`.
+   * Binds a UDP socket for sending and receiving; `ttl` applies to sent packets. A wildcard address receives only its
+   * own IP family. Throws OperationalError with a network error code or `noLink`.
    */
   openSocket(local: SocketAddress, options: Readonly<{ ttl: number; device?: string }>): ReflexId
-  /** Also closes its sessions. */
+  /** Closes a socket and all of its sessions. */
   closeSocket(socket: ReflexId): void
   /**
-   * Opens a session without packets. Throws Fault: `noAddress` if the family differs from the socket's, this node lacks
-   * the source, or a link-local address has no device; `noLink` if the device does not exist.
+   * Creates a session that sends nothing until `setSession` is called. Throws OperationalError `noAddress` if the IP
+   * family differs from the socket's, the source is not a local address or a link-local address has no device, and
+   * `noLink` if the device does not exist.
    */
   openSession(socket: ReflexId, peer: BfdPeer): ReflexId
   /**
-   * Changes what is sent and expected, and restarts the deadline. With `now`, the packet is sent before this returns,
-   * otherwise at its next time. Silence that was detected but not reported yet is forgotten.
+   * Updates the transmitted and expected packets and restarts the detection timer. With `now`, the packet is sent
+   * before this returns; otherwise it is sent at the next interval. A detection timeout that has not been reported yet
+   * is discarded.
    */
   setSession(session: ReflexId, state: BfdSession, now: boolean): void
-  /** Sends another packet once, before this returns, in addition to the schedule. */
+  /** Sends one additional packet immediately, outside the transmit schedule. */
   send(session: ReflexId, packet: Uint8Array): void
   /**
-   * Starts, changes or (null) ends the echoes of a single-hop session that has a `source`. The other side's echoes are
-   * sent back in any case. Echoes start after the first packet of the session has arrived. Throws Fault: `addressInUse`
-   * if another process has the port, `noCapability` without CAP_NET_RAW.
+   * Starts, updates or (with null) stops the Echo function of a single-hop session that has a `source`. Echo packets
+   * start after the session's first packet has arrived. The peer's echo packets are looped back regardless. Throws
+   * OperationalError `addressInUse` if another process has bound the port, and `noCapability` without CAP_NET_RAW.
    */
   setEcho(session: ReflexId, echo: BfdEcho | null): void
-  /** Counters of one session. */
+  /** Returns the packet counters of one session. */
   sessionCounters(session: ReflexId): BfdSessionCounters
   /**
-   * Whether an interface to which the session or its socket is bound was deleted. Nothing is sent or received any more,
-   * even if a new interface has the same name: the session has to be opened again.
+   * Reports whether the interface to which the session or its socket is bound was deleted. The session then sends and
+   * receives nothing, even if a new interface gets the same name, and must be reopened.
    */
   isCutOff(session: ReflexId): boolean
-  /** Nothing about the session is reported after this returns. */
+  /** Closes a session. No callback for it runs after this returns. */
   closeSession(session: ReflexId): void
   /**
-   * Tells that JavaScript is running and will call again within this many milliseconds. If it is late, nothing is sent
-   * or received until then, and that counts as a pause. 0, as at first: no limit. No effect after `close`.
+   * Resets the watchdog: the caller must call again within `withinMs`. If it is late, the fast path stops sending and
+   * receiving until the next call and treats the gap as a stall. 0, the initial value, disables the watchdog. It has no
+   * effect after `close`.
    */
   beat(withinMs: number): void
   counters(): BfdReflexCounters
-  /** Closes everything: nothing is sent or reported after this returns. */
+  /** Closes all sockets and sessions. Nothing is sent or reported after this returns. */
   close(): void
 }

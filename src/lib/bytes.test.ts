@@ -13,17 +13,17 @@ const MACS: [string, string | undefined][] = [
   ['', undefined],
 ]
 for (const [text, expected] of MACS) {
-  test(`MAC address '${text}' ${expected ? `prints as ${expected}` : 'is refused'}`, () => {
+  test(`parseMac: '${text}' ${expected ? `is accepted and formats as ${expected}` : 'is rejected'}`, () => {
     const mac = parseMac(text)
     assert.equal(mac && formatMac(mac), expected)
   })
 }
 
-test('hexadecimal text and bytes', () => {
+test('fromHex and toHex convert between hexadecimal text and bytes', () => {
   assert.deepEqual(fromHex('00 ff 0a'), Uint8Array.of(0, 255, 10))
   assert.equal(toHex(Uint8Array.of(0, 255, 10, 7).subarray(1, 3)), 'ff0a')
 })
 
-test('the bytes of part of an array are that part', () => {
+test('asByteView of a subarray covers only that subarray', () => {
   assert.equal(toHex(bytesOf(Uint32Array.of(1, 2, 3).subarray(1, 2))), '02000000')
 })

@@ -15,7 +15,7 @@ const DAY_MS = 86_400_000
 const validity = { notBeforeMs: Date.now() - 3_600_000, notAfterMs: Date.now() + 3650 * DAY_MS }
 const { cert, key } = await makeCertificate({ commonName: 'cert', dnsNames: [HOST, `${HOST}.cluster.local`] }, validity)
 
-test('the certificate is for its names, and its own authority', () => {
+test('createSelfSignedCertificate returns a CA certificate with the requested names, key size and validity', () => {
   const read = new X509Certificate(cert)
   assert.equal(read.subject, 'O=metallb\nCN=cert')
   assert.deepEqual([read.ca, read.checkHost(HOST), read.checkHost('other')], [true, HOST, undefined])
@@ -26,7 +26,7 @@ test('the certificate is for its names, and its own authority', () => {
   assert.equal(Math.round((read.validToDate.getTime() - Date.now()) / DAY_MS), 3650)
 })
 
-test('openssl finds it strictly in order, for a server', (context) => {
+test('a self-signed certificate passes strict openssl verification as a server certificate', (context) => {
   const directory = mkdtempSync(join(tmpdir(), 'certificate-'))
   context.after(() => rmSync(directory, { recursive: true }))
   const file = join(directory, 'tls.crt')
@@ -35,7 +35,7 @@ test('openssl finds it strictly in order, for a server', (context) => {
   assert.equal(execFileSync('openssl', [...strictly, file], { encoding: 'utf8' }), `${file}: OK\n`)
 })
 
-test('a TLS client that trusts the certificate takes the server for what it is', async () => {
+test('a TLS client that trusts a self-signed certificate authenticates the server that uses it', async () => {
   const server = createServer({ cert, key }, (socket) => socket.end())
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')

@@ -4,8 +4,8 @@ import { test } from 'node:test'
 import { sleep, systemClock } from './clock.ts'
 
 const DELAYS = [
-  { name: 'a deadline that has passed fires at once', delayMs: -399.57, fires: true },
-  { name: 'a delay beyond the range of setTimeout does not fire at once', delayMs: 2 ** 40, fires: false },
+  { name: 'a negative delay fires immediately', delayMs: -399.57, fires: true },
+  { name: 'a delay beyond the range of setTimeout does not fire immediately', delayMs: 2 ** 40, fires: false },
 ]
 for (const { name, delayMs, fires } of DELAYS) {
   test(`systemClock.after: ${name}, without a process warning`, async (t) => {

@@ -1,19 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 import { uptime } from 'node:os'
 
-/** Clock for code that does I/O; the simulator has one that jumps. Pure code gets times with its events. */
+/**
+ * Handle of a timer started by a Clock. I/O code uses an injectable Clock so that the simulator can run on virtual
+ * time; pure code receives timestamps with its events.
+ */
 export type Timer = Readonly<{ cancel(): void }>
 
 export interface Clock {
-  /** Milliseconds since an arbitrary start; never decreases. */
+  /** Returns monotonic time in milliseconds since an arbitrary origin. */
   monotonicMs(): number
-  /** Milliseconds since 1970, only for people and timestamps. */
+  /** Returns milliseconds since the Unix epoch. Use it only for display and timestamps. */
   wallMs(): number
-  /** Calls `fire` once after the delay. A negative delay is a deadline that has passed, and counts as 0. */
+  /** Calls `fire` once after the delay. A negative delay means that the deadline has passed and is treated as 0. */
   after(delayMs: number, fire: () => void): Timer
 }
 
-/** Node warns about a longer delay, and fires the timer at once. This one is almost 25 days. */
+/** Maximum delay of setTimeout, almost 25 days. With a longer delay, Node.js prints a warning and fires immediately. */
 const MAX_DELAY_MS = 2 ** 31 - 1
 
 export const systemClock: Clock = {
@@ -26,8 +29,8 @@ export const systemClock: Clock = {
 }
 
 /**
- * Milliseconds since the machine started, including its sleep, which monotonicMs leaves out (CLOCK_BOOTTIME, in steps
- * of 10 ms). Use it for times that others rely on while this machine sleeps.
+ * Returns milliseconds since boot, including time spent suspended, which `monotonicMs` excludes (CLOCK_BOOTTIME, with
+ * 10 ms resolution). Use it for deadlines that other machines rely on while this one is suspended.
  */
 export function bootMs(): number {
   return uptime() * 1000
@@ -47,7 +50,7 @@ export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
   })
 }
 
-/** Waits for the work, but no longer than the limit. Then it returns undefined, and the work continues. */
+/** Awaits a promise for at most `timeoutMs`. Returns undefined on timeout; the underlying work is not cancelled. */
 export async function within<T>(clock: Clock, limitMs: number, work: Promise<T>): Promise<T | undefined> {
   const limit = Promise.withResolvers<undefined>()
   const timer = clock.after(limitMs, () => limit.resolve(undefined))

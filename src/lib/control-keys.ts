@@ -1,18 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The keys by which the fleet controller and the control ports of PowerDNS and HAProxy know each other. Each side trusts
- * exactly the certificate of the other side, so there is no authority, and the key of a server opens no control port.
+ * Mutual TLS keys for the connections between the fleet controller and the control ports of PowerDNS and HAProxy. Each
+ * side pins the other side's certificate, so there is no CA, and a server's key does not grant access to any control
+ * port.
  */
 import { randomBytes } from 'node:crypto'
 import { makeCertificate } from './certificate.ts'
 
-/** The name in the certificate of all control ports. */
+/** DNS name in the server certificate of the PowerDNS and HAProxy control ports. */
 export const CONTROL_NAME = 'metallb-control-port'
-/** No end (RFC 5280, section 4.1.2.5): nobody renews them, and a wrong clock does no harm. */
+/**
+ * Validity without expiry (RFC 5280 §4.1.2.5), because the certificates are never renewed and must tolerate a wrong
+ * clock.
+ */
 const ALWAYS = { notBeforeMs: 0, notAfterMs: Date.UTC(9999, 11, 31, 23, 59, 59) }
 const API_KEY_BYTES = 20
 
-/** Makes new keys, and returns the files of their Secret by name. A `.pem` has a certificate with its key. */
+/**
+ * Generates the mutual TLS key pairs and the PowerDNS API key. Returns the data of their Secret by file name; each
+ * `.pem` file holds a certificate and its key.
+ */
 export async function makeControlKeys(): Promise<Readonly<Record<string, string>>> {
   const [server, fleet] = await Promise.all([
     makeCertificate({ commonName: CONTROL_NAME, dnsNames: [CONTROL_NAME] }, ALWAYS),

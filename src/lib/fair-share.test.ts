@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FairQueue, getTenant, interleave, TenantQuota } from './fair-share.ts'
 
-test('getTenant returns what precedes the name', () => {
+test('getTenant returns the part of a key before its last slash', () => {
   assert.deepEqual(['shop/web', 'Service/shop/web', 'Node//a', 'all'].map(getTenant), [
     'shop',
     'Service/shop',
@@ -12,7 +12,7 @@ test('getTenant returns what precedes the name', () => {
   ])
 })
 
-test('FairQueue: a tenant waits for at most one item of each other tenant, whatever they add meanwhile', () => {
+test('FairQueue serves a tenant after at most one item of each other tenant, however many they enqueue', () => {
   for (let attackers = 1; attackers <= 8; attackers++) {
     const queue = new FairQueue<string>()
     let added = 0
@@ -28,7 +28,7 @@ test('FairQueue: a tenant waits for at most one item of each other tenant, whate
   }
 })
 
-test('FairQueue keeps the order within a tenant, has no duplicates, and skips tenants that may not run', () => {
+test('FairQueue keeps the order within a tenant, drops duplicates and skips tenants that may not run', () => {
   const queue = new FairQueue<string>()
   for (const key of ['a/1', 'a/2', 'a/1', 'a/3', 'b/1']) queue.add(getTenant(key), key)
   assert.deepEqual([queue.delete('a', 'a/2'), queue.delete('a', 'a/2'), queue.count('a')], [true, false, 2])
@@ -39,7 +39,7 @@ test('FairQueue keeps the order within a tenant, has no duplicates, and skips te
   assert.deepEqual([queue.take(), queue.take(), queue.take(), queue.isEmpty], ['a/1', 'a/3', undefined, true])
 })
 
-test('interleave takes one item of each tenant in turn', () => {
+test('interleaveByTenant orders items round-robin by tenant', () => {
   assert.deepEqual(interleave(['a/1', 'a/2', 'a/3', 'b/1', 'b/2'], String), ['a/1', 'b/1', 'a/2', 'b/2', 'a/3'])
 })
 

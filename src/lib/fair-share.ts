@@ -6,7 +6,8 @@
 
 /**
  * Returns the tenant of a key, which is everything before its last slash: `shop` for `shop/web`, and `Service/shop` for
- * `Service/shop/web`. Objects of our own kinds and namespace are thus tenants of their own. Keys without a slash share the tenant ''.
+ * `Service/shop/web`. Each MetalLB kind in the MetalLB namespace is therefore a separate tenant. Keys without a slash
+ * share the tenant ''.
  */
 export function getTenant(key: string): string {
   return key.slice(0, Math.max(0, key.lastIndexOf('/')))
@@ -17,7 +18,7 @@ export function getTenant(key: string): string {
  * item of a tenant waits for at most one item of each other tenant, however many those have queued.
  */
 export class FairQueue<Item> {
-  /** In the order in which they are served. No set is empty. */
+  /** Queued items by tenant, in the order in which the tenants are served. No set is empty. */
   readonly #tenants = new Map<string, Set<Item>>()
 
   get isEmpty(): boolean {
@@ -29,12 +30,12 @@ export class FairQueue<Item> {
     return this.#tenants.get(tenant)?.size ?? 0
   }
 
-  /** An item that is already queued keeps its position. */
+  /** Enqueues an item. An item that is already queued keeps its position. */
   add(tenant: string, item: Item): void {
     this.#tenants.set(tenant, (this.#tenants.get(tenant) ?? new Set<Item>()).add(item))
   }
 
-  /** Returns whether the item was queued. */
+  /** Removes an item and reports whether it was queued. */
   delete(tenant: string, item: Item): boolean {
     const items = this.#tenants.get(tenant)
     const wasQueued = items?.delete(item) ?? false
@@ -42,7 +43,7 @@ export class FairQueue<Item> {
     return wasQueued
   }
 
-  /** Removes and returns the next item of the first tenant that `mayRun`; undefined if there is none. */
+  /** Dequeues the next item of the first tenant that `mayRun` accepts. Returns undefined if there is none. */
   take(mayRun?: (tenant: string) => boolean): Item | undefined {
     for (const [tenant, items] of this.#tenants) {
       if (mayRun?.(tenant) === false) continue
@@ -57,7 +58,7 @@ export class FairQueue<Item> {
   }
 }
 
-/** Returns the items in the order of a FairQueue, so that any prefix of the result is a fair share for each tenant. */
+/** Orders items round-robin by tenant, so that any prefix of the result contains a fair share for each tenant. */
 export function interleave<Item>(items: Iterable<Item>, getKey: (item: Item) => string): Item[] {
   const queue = new FairQueue<Item>()
   for (const item of items) queue.add(getTenant(getKey(item)), item)
@@ -66,7 +67,7 @@ export function interleave<Item>(items: Iterable<Item>, getKey: (item: Item) => 
   return ordered
 }
 
-/** Counts how much of a resource each tenant uses, against the same limit for all of them. */
+/** Tracks how much of a resource each tenant uses, against one limit that applies to each tenant. */
 export class TenantQuota {
   readonly #limit: number
   readonly #used = new Map<string, number>()
@@ -75,7 +76,7 @@ export class TenantQuota {
     this.#limit = limit
   }
 
-  /** Whether the tenant stays within its limit if it uses `amount` more. */
+  /** Reports whether the tenant stays within its limit if it uses `amount` more. */
   allows(tenant: string, amount = 1): boolean {
     return (this.#used.get(tenant) ?? 0) + amount <= this.#limit
   }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * An error outside the program (a socket, a file, a peer). Only the loop that owns the resource catches it, and
- * retries, closes or reports. Each folder defines its codes: `Fault<{ code: 'noCapability' }>`.
+ * An expected runtime error with an external cause, such as a socket, a file or a peer, as opposed to a bug. Only the
+ * loop that owns the resource catches it, and then retries, closes or reports. Each module defines its codes, as in
+ * `OperationalError<{ code: 'noCapability' }>`.
  */
 export class Fault<K extends { code: string }> extends Error {
   readonly kind: K
@@ -13,12 +14,12 @@ export class Fault<K extends { code: string }> extends Error {
   }
 }
 
-/** The code of a failed system call or of Node (`ENOENT`); '' for any other error. */
+/** Returns the `code` of a system or Node.js error, such as `ENOENT`, or '' if there is none. */
 export function errnoOf(thrown: unknown): string {
   return thrown instanceof Error && 'code' in thrown && typeof thrown.code === 'string' ? thrown.code : ''
 }
 
-/** Returns the message of any thrown value, for a log line. */
+/** Returns the message of any thrown value, for logging. */
 export function reasonOf(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown)
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Limits the room of connections to an HTTP server that anyone can reach. Clients that hold connections or send
- * endlessly cannot block others. A request earns no preference, because anyone can send one.
+ * Limits the resources used by connections to an unauthenticated HTTP server, so that clients that hold connections
+ * open or send endless requests cannot starve others. Sending a request does not raise a connection's priority, because
+ * anyone can send one.
  */
 import type { Server, ServerResponse } from 'node:http'
 import type { Server as SecureServer } from 'node:https'
@@ -9,17 +10,23 @@ import type { Socket } from 'node:net'
 import { type Guest, SharedRoom, sourceOf } from './room.ts'
 
 export type HttpRoomOptions = Readonly<{
-  /** Room for all connections, and what each one takes by itself, in the same unit. */
+  /** Total budget for all connections, in the same unit as the base cost of one connection below. */
   limit: number
   connection: number
 }>
 
+/**
+ * Enforces a shared resource budget on the connections of an HTTP server, and evicts connections when it is exceeded.
+ */
 export class HttpRoom {
   readonly #room: SharedRoom<string>
   readonly #connection: number
-  /** By remote address and port, because TLS has its own socket above the accepted one. */
+  /**
+   * Accepted sockets by remote address and port. Socket identity cannot be the key, because TLS wraps the accepted
+   * socket.
+   */
   readonly #sockets = new Map<string, Socket>()
-  /** The response to the last request of each connection. */
+  /** The response to the latest request on each connection. */
   readonly #answers = new WeakMap<Socket, ServerResponse>()
 
   constructor({ limit, connection }: HttpRoomOptions) {
@@ -27,25 +34,30 @@ export class HttpRoom {
     this.#connection = connection
   }
 
-  /** Limits a server's connections; call it before it listens. Disconnects clients that do not wait for answers. */
+  /**
+   * Applies the limits to a server, and must be called before it listens. Clients that pipeline requests are
+   * disconnected.
+   */
   guard(server: Server | SecureServer): void {
     server.on('connection', (socket: Socket) => this.#admit(socket))
     server.prependListener('request', ({ socket }, response) => {
-      // Pipelining is allowed (RFC 9112 §9.3.2), but none of our clients uses it, and the waiting requests would be
-      // unlimited. An answer counts from `end` on: the client may have it before we learn that.
+      // Pipelining is allowed by RFC 9112 §9.3.2, but no legitimate client uses it and it would queue requests without
+      // limit. A response is treated as complete from `end` on, because the client may receive it before the write is
+      // confirmed.
       if (this.#answers.get(socket)?.writableEnded === false) socket.destroy()
       this.#answers.set(socket, response)
       this.#change(socket, {})
     })
   }
 
-  /** Sets the additional room that a request takes. */
+  /** Sets the cost of a connection's current request, in addition to the base cost. */
   keep({ socket }: Readonly<{ socket: Socket }>, size: number): void {
     this.#change(socket, { size: this.#connection + size })
   }
 
   #admit(socket: Socket): void {
-    if (socket.remoteAddress === undefined) return // a local socket, which checks its users itself; or already closed
+    // A Unix socket, which has its own access control, or an already closed connection.
+    if (socket.remoteAddress === undefined) return
     const end = endOf(socket)
     this.#sockets.set(end, socket)
     socket.once('close', () => {

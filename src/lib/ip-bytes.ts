@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Converts addresses to their bytes on the wire, and back. */
+/** Conversions between IP addresses and their wire format. */
 import { type Family, type Ip, WIDTH } from './ip.ts'
 
 /** ::ffff:0:0, the prefix of IPv4-mapped IPv6 addresses. */
 const MAPPED = 0xffff_0000_0000n
-/** `::`, which no host has. */
+/** The unspecified IPv6 address `::`, which is never assigned to a host. */
 export const UNSPECIFIED: Ip = { family: 'ipv6', bits: 0n }
 
-/** Reads an address from the first 4 or 16 bytes. */
+/** Decodes an IPv4 or IPv6 address from the first 4 or 16 bytes, in network byte order. */
 export function readIp(bytes: Uint8Array, family: Family): Ip {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   if (family === 'ipv4') return { family, bits: BigInt(view.getUint32(0)) }
   return { family, bits: (view.getBigUint64(0) << 64n) | view.getBigUint64(8) }
 }
 
-/** Returns the 4 or 16 bytes of an address. */
+/** Encodes an IP address as 4 or 16 bytes in network byte order. */
 export function ipBytes({ family, bits }: Ip): Uint8Array {
   const bytes = new Uint8Array(WIDTH[family] >> 3)
   const view = new DataView(bytes.buffer)
@@ -26,12 +26,12 @@ export function ipBytes({ family, bits }: Ip): Uint8Array {
   return bytes
 }
 
-/** Returns an IPv4 address as ::ffff:a.b.c.d, and any other unchanged. */
+/** Converts an IPv4 address to its IPv4-mapped form ::ffff:a.b.c.d. An IPv6 address is returned unchanged. */
 export function asIpv6({ family, bits }: Ip): Ip {
   return { family: 'ipv6', bits: family === 'ipv4' ? bits + MAPPED : bits }
 }
 
-/** The reverse: returns the IPv4 address of an IPv4-mapped one. */
+/** Converts an IPv4-mapped IPv6 address to IPv4. Any other address is returned unchanged. */
 export function fromIpv6(ip: Ip): Ip {
   return ip.bits >> 32n === 0xffffn ? { family: 'ipv4', bits: ip.bits - MAPPED } : ip
 }

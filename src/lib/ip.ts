@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * IP addresses as numbers: a family and its bits. Text is parsed once on input, and printed in canonical form (RFC
- * 5952). IPv4-mapped IPv6 (::ffff:a.b.c.d) is the IPv4 address, as in Go's net.IP, whose text the layer 2 election
- * hashes.
+ * IP addresses represented as a family and an integer. Text is parsed once on input and formatted canonically (RFC
+ * 5952). An IPv4-mapped IPv6 address (::ffff:a.b.c.d) is treated as IPv4, as in Go's net.IP, whose text form the layer
+ * 2 election hashes.
  */
 export type Family = 'ipv4' | 'ipv6'
 export type Ip = Readonly<{ family: Family; bits: bigint }>
@@ -12,12 +12,12 @@ export const WIDTH: Readonly<Record<Family, number>> = { ipv4: 32, ipv6: 128 }
 const MAPPED = 0xffff_0000_0000n
 const MAPPED_END = 0xffff_ffff_ffffn
 
-/** Whether both are the same address. */
+/** Reports whether two IP addresses are equal. */
 export function sameIp(a: Ip, b: Ip): boolean {
   return a.bits === b.bits && a.family === b.family
 }
 
-/** Parses an IPv4 or IPv6 address without zone; undefined for any other text. */
+/** Parses an IPv4 or IPv6 address without a zone. Returns undefined if the text is invalid. */
 export function parseIp(text: string): Ip | undefined {
   if (text.length > 45) return undefined
   if (!text.includes(':')) {
@@ -29,7 +29,10 @@ export function parseIp(text: string): Ip | undefined {
   return bits >= MAPPED && bits <= MAPPED_END ? { family: 'ipv4', bits: bits - MAPPED } : { family: 'ipv6', bits }
 }
 
-/** Parses dotted decimal text to 32 bits. Refuses leading zeros, because some programs read them as octal. */
+/**
+ * Parses a dotted-decimal IPv4 address into a 32-bit number. Leading zeros are rejected because some parsers read them
+ * as octal.
+ */
 function parseIpv4(text: string): number | undefined {
   let value = 0
   let octet = -1
@@ -62,7 +65,7 @@ function parseIpv6(text: string): bigint | undefined {
   return bits
 }
 
-/** 16-bit groups between colons. Only the last part of an address may be dotted decimal. */
+/** Parses colon-separated 16-bit groups of an IPv6 address. Only the last part of the address may be dotted decimal. */
 function parseGroups(text: string, last: boolean): number[] | undefined {
   if (text === '') return []
   const groups: number[] = []
@@ -78,12 +81,15 @@ function parseGroups(text: string, last: boolean): number[] | undefined {
   return groups
 }
 
-/** Returns IPv6 for IPv4, and the reverse. */
+/** Returns the opposite IP family: IPv6 for IPv4, and IPv4 for IPv6. */
 export function otherFamily(family: Family): Family {
   return family === 'ipv4' ? 'ipv6' : 'ipv4'
 }
 
-/** Canonical text: dotted decimal, or RFC 5952 (lowercase, the first longest run of two or more zero groups as ::). */
+/**
+ * Formats an IP address canonically: dotted decimal for IPv4, and RFC 5952 for IPv6 (lowercase, with the first longest
+ * run of two or more zero groups written as ::).
+ */
 export function formatIp({ family, bits }: Ip): string {
   if (family === 'ipv4') {
     const value = Number(bits)
@@ -107,7 +113,7 @@ function longestZeroRun(groups: readonly number[]): { start: number; length: num
   return best
 }
 
-/** IPv4 before IPv6, then by number. */
+/** Compares IP addresses for sorting: IPv4 before IPv6, then numerically. */
 export function compareIp(a: Ip, b: Ip): number {
   if (a.family !== b.family) return a.family === 'ipv4' ? -1 : 1
   if (a.bits === b.bits) return 0

@@ -2,12 +2,17 @@
 
 declare global {
   interface JSON {
-    /** Exists in Node 24, but not yet in TypeScript's library: text that JSON.stringify copies unchanged. */
+    /**
+     * Wraps text that JSON.stringify emits verbatim. It exists in Node.js 24 but not yet in TypeScript's type library.
+     */
     rawJSON(text: string): unknown
   }
 }
 
-/** Returns an int64 for JSON.stringify, which prints all its digits: counters of IPv6 pools exceed a double. */
+/**
+ * Converts an int64 to a value that JSON.stringify prints without losing digits. Address counts of IPv6 pools exceed
+ * the precision of a double.
+ */
 export function jsonInteger(value: bigint): unknown {
   return value <= BigInt(Number.MAX_SAFE_INTEGER) ? Number(value) : JSON.rawJSON(String(value))
 }

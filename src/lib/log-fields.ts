@@ -1,47 +1,47 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The keys of log lines besides ts, level and msg. The same thing always has the same key, so that people can filter by
- * it. What only one line says belongs into its message, or into `details`.
+ * The structured log fields other than ts, level and msg. Each concept always uses the same key, so that logs can be
+ * filtered by it. Data that is specific to one log line belongs in its message or in `details`.
  */
 export type LogFields = Readonly<
   Partial<{
-    /** What happened: the reason of the Kubernetes event, if there is one. */
+    /** Name of the event: the reason of the corresponding Kubernetes Event, if there is one. */
     event: string
-    /** A code of docs/errors.md. */
+    /** An error code documented in docs/errors.md. */
     code: string
-    /** `namespace/name`. */
+    /** A Service as `namespace/name`. */
     service: string
     services: readonly string[]
-    /** Addresses of Services. */
+    /** IP addresses of Services. */
     ips: readonly string[]
     pool: string | null
-    /** `layer2` or `bgp`. */
+    /** Announcement protocol: `layer2` or `bgp`. */
     protocol: string
-    /** The node that the line is about. */
+    /** Name of the node that the log line concerns. */
     node: string
     nodes: readonly string[]
-    /** A router, as the label `peer` of the metrics: `address:port`. */
+    /** A BGP peer as `address:port`, matching the `peer` label of the metrics. */
     peer: string
-    /** The name of the BGPPeer. */
+    /** Name of the BGPPeer object. */
     bgpPeer: string
     bgpPeers: readonly string[]
     interface: string
     mac: string
-    /** Another object: `Kind/namespace/name`. */
+    /** Any other Kubernetes object, as `Kind/namespace/name`. */
     object: string
     field: string
-    /** A file, and where it says this. */
+    /** Path of the file that the log line concerns; `line` gives the position in it. */
     file: string
     line: number
-    /** What the API server or the kernel answered. */
+    /** The underlying error message, for example from the API server or the kernel. */
     error: string
-    /** The Pod that leads. */
+    /** Name of the leader Pod. */
     leader: string | null
     program: string
     version: string
-    /** Where commands on this machine reach the program. */
+    /** Path of the local admin socket to which CLI commands connect. */
     socket: string | undefined
-    /** What only this line says. */
+    /** Additional data that is specific to this log line. */
     details: Readonly<Record<string, unknown>>
   }>
 >

@@ -2,24 +2,29 @@
 import type { LogFields } from './log-fields.ts'
 import { writeText } from './output.ts'
 
-/** JSON lines on stdout with MetalLB's keys (ts, level, msg, …), so that existing log pipelines continue to work. */
+/**
+ * Structured logging as JSON lines on stdout. It uses MetalLB's keys (ts, level, msg, …) so that existing log pipelines
+ * keep working.
+ */
 const LEVELS = ['debug', 'info', 'warn', 'error'] as const
 export type Level = (typeof LEVELS)[number]
 export type Say = (msg: string, fields?: LogFields) => void
 
 /**
- * - `error`: somebody has to act, as it does not heal by itself
- * - `warn`: something is wrong that may heal, or that the program works around
- * - `info`: what a user would want to know: one line for each event, in the program that caused it
- * - `debug`: the rest. Undefined while nobody reads it, so that `log.debug?.(…)` does not even compute its arguments.
+ * Logger with one function per severity.
+ *
+ * - `error`: a problem that needs operator action because it does not resolve itself
+ * - `warn`: a problem that may resolve itself or has a workaround
+ * - `info`: an event of interest to users, logged once by the component that caused it
+ * - `debug`: everything else. It is undefined when disabled, so that `log.debug?.(…)` does not evaluate its arguments.
  */
 export type Log = Readonly<Record<Exclude<Level, 'debug'>, Say> & { debug: Say | undefined }>
 
-/** Values of --log-level, as in MetalLB. `all` equals debug; `none` logs nothing. */
+/** Values of --log-level, as in MetalLB. `all` is equivalent to `debug`, and `none` disables logging. */
 export const LOG_LEVELS = ['all', 'debug', 'info', 'warn', 'error', 'none'] as const
 export type LogLevel = (typeof LOG_LEVELS)[number]
 
-/** Creates a log that drops lines below `level`. `write` gets whole lines; default: stdout. */
+/** Creates a logger that drops lines below `level`. `write` receives complete lines and defaults to stdout. */
 export function createLog(level: LogLevel, write: (line: string) => void = toStdout): Log {
   const lowest = level === 'all' ? 0 : level === 'none' ? LEVELS.length : LEVELS.indexOf(level)
   const isRead = (severity: Level) => LEVELS.indexOf(severity) >= lowest
@@ -33,7 +38,10 @@ export function createLog(level: LogLevel, write: (line: string) => void = toStd
 
 let waiting = ''
 
-/** Joins lines that are logged together into one write, a system call: a new advertisement may cause thousands. */
+/**
+ * Buffers lines that are logged synchronously and writes them with one system call, because a new advertisement can
+ * produce thousands.
+ */
 function toStdout(line: string): void {
   if (waiting === '') {
     queueMicrotask(flush)

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Loop } from './loop.ts'
 
-test('pokes within one turn are one run; a poke during a run makes another', async () => {
+test('SyncLoop coalesces triggers into one run, and runs again if triggered during a run', async () => {
   let runs = 0
   const loop = new Loop(function* () {
     if (++runs === 1) loop.poke()
@@ -15,7 +15,7 @@ test('pokes within one turn are one run; a poke during a run makes another', asy
   assert.equal(runs, 2)
 })
 
-test('long work lets the event loop turn in between', async () => {
+test('SyncLoop yields to the event loop during long work', async () => {
   let turns = 0
   let steps = 0
   const loop = new Loop(function* () {
@@ -35,11 +35,11 @@ test('long work lets the event loop turn in between', async () => {
   loop.poke()
   await loop.idle()
   done = true
-  assert.ok(steps > turns, `${steps} steps in ${turns} turns`)
-  assert.ok(turns >= 5, `${turns} turns`)
+  assert.ok(steps > turns, `${steps} steps in ${turns} event loop iterations`)
+  assert.ok(turns >= 5, `${turns} event loop iterations`)
 })
 
-test('a closed loop runs nothing', async () => {
+test('SyncLoop runs nothing after close', async () => {
   let runs = 0
   const loop = new Loop(function* () {
     runs++

@@ -8,6 +8,7 @@
  */
 import { computeTimeSliceDeadline } from './time-slice.ts'
 
+/** Runs a generator function in time slices whenever it is triggered, and coalesces repeated triggers. */
 export class Loop {
   readonly #work: () => Generator<void>
   #running: Generator<void> | null = null
@@ -20,19 +21,19 @@ export class Loop {
     this.#work = work
   }
 
-  /** Schedules the work for the next turn. */
+  /** Schedules a run for the next event loop iteration. */
   poke(): void {
     this.#poked = true
     this.#schedule()
   }
 
-  /** Resolves when no work is left. */
+  /** Resolves when no run is in progress or pending. */
   idle(): Promise<void> {
     if (!this.#scheduled) return Promise.resolve()
     return new Promise((resolve) => this.#waiting.push(resolve))
   }
 
-  /** Whether no work is left. */
+  /** Whether no run is in progress or pending. */
   get isIdle(): boolean {
     return !this.#scheduled
   }

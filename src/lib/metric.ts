@@ -1,28 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Counters, gauges and histograms: values by label, and their lines in the text format. */
+/** Prometheus counters, gauges and histograms, and their lines in the text exposition format. */
 
-/** One value for each label of the metric. A null label is left out, which Prometheus treats as the empty value. */
+/** Label values by label name. A null label is omitted, which Prometheus treats as an empty value. */
 type Labels<L extends string = string> = Readonly<Record<L, string | null>>
 export type Sample<L extends string = string> = readonly [labels: Labels<L>, value: number]
 
-/** The labels and the value of a line, without the name. */
+/** One line of a metric without its name: the formatted suffix and labels, and the value. */
 export type Line = readonly [string, number]
-/** A histogram since the start of the process, counted elsewhere. */
+/** Data of a histogram, accumulated by its owner since the process started. */
 export type Distribution = Readonly<{
-  /** Upper bounds, ascending. */
+  /** Upper bounds of the buckets, in ascending order. */
   bounds: readonly number[]
-  /** Number of values in each bucket. There is one bucket more than bounds, for values above the last. */
+  /** Non-cumulative number of observations per bucket. The extra last bucket holds those above the highest bound. */
   counts: readonly number[]
   sum: number
 }>
 
-/** A counter for each of these names, all at 0. */
+/** Returns a record that maps each name to a counter initialized to 0. */
 export function zeroCounts<Name extends string>(names: readonly Name[]): Record<Name, number> {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- one entry for each name
   return Object.fromEntries(names.map((name) => [name, 0])) as Record<Name, number>
 }
 
-/** A counter or a gauge. Its values are stored elsewhere, and read at every scrape. */
+/**
+ * A Prometheus counter or gauge with labels. It stores no values; a collector function supplies them at every scrape.
+ */
 export class Series<L extends string = never> {
   readonly #names: readonly L[]
   #read: () => Iterable<Sample<L>> = () => []
@@ -31,12 +33,12 @@ export class Series<L extends string = never> {
     this.#names = names
   }
 
-  /** Sets the function that is called at every scrape. A series that it leaves out disappears. */
+  /** Sets the function that supplies the samples at every scrape. A series that it omits disappears. */
   readFrom(read: () => Iterable<Sample<L>>): void {
     this.#read = read
   }
 
-  /** Yields formatted labels, and values. */
+  /** Yields the formatted labels and the value of each series. */
   *lines(): Generator<Line> {
     for (const [labels, value] of this.#read()) yield [this.#textOf(labels), value]
   }
@@ -51,7 +53,7 @@ export class Series<L extends string = never> {
   }
 }
 
-/** Each bucket includes the smaller ones. */
+/** Yields the cumulative `_bucket` lines of a Prometheus histogram, followed by `_sum` and `_count`. */
 export function* bucketsOf({ bounds, counts, sum }: Distribution): Generator<Line> {
   let total = 0
   for (const [i, count] of counts.entries()) {
@@ -62,7 +64,7 @@ export function* bucketsOf({ bounds, counts, sum }: Distribution): Generator<Lin
   yield ['_count', total]
 }
 
-/** Formats a number for Prometheus. */
+/** Formats a sample value for the Prometheus text format, which writes infinities as +Inf and -Inf. */
 export function formatValue(value: number): string {
   if (Number.isFinite(value) || Number.isNaN(value)) return String(value)
   return value > 0 ? '+Inf' : '-Inf'
@@ -72,7 +74,7 @@ function escapeValue(value: string): string {
   return /[\\\n"]/.test(value) ? value.replace(/[\\\n"]/g, escapeCharacter) : value
 }
 
-/** Escapes a character that has a meaning in the format. */
+/** Escapes a backslash, newline or double quote for the Prometheus text format. */
 export function escapeCharacter(character: string): string {
   return character === '\n' ? '\\n' : `\\${character}`
 }

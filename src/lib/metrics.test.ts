@@ -4,14 +4,14 @@ import { test } from 'node:test'
 import { Metrics } from './metrics.ts'
 
 const CASES: [string, (metrics: Metrics) => void, string][] = [
-  ['nothing registered', () => {}, ''],
+  ['MetricRegistry renders nothing when it is empty', () => {}, ''],
   [
-    'a metric without series shows what it is',
+    'MetricRegistry renders HELP and TYPE for a metric without series',
     (metrics) => metrics.gauge('a', 'What a is.', ['pool']),
     '# HELP a What a is.\n# TYPE a gauge\n',
   ],
   [
-    'counters, with and without labels',
+    'MetricRegistry renders counters with and without labels',
     (metrics) => {
       metrics.counter('a_total', 'A.').readFrom(() => [[{}, 3.5]])
       metrics.counter('b_total', 'B.', ['pool', 'reason']).readFrom(() => [
@@ -23,7 +23,7 @@ const CASES: [string, (metrics: Metrics) => void, string][] = [
       '# HELP b_total B.\n# TYPE b_total counter\nb_total{pool="x",reason="y"} 0\nb_total{pool="x",reason="z"} 1\n',
   ],
   [
-    'metrics stand by name, series as they came',
+    'MetricRegistry sorts metrics by name and keeps series in collection order',
     (metrics) => {
       metrics.gauge('b', 'B.', ['k']).readFrom(() => ['2', '1', '3'].map((k) => [{ k }, 7]))
       metrics.gauge('a', 'A.').readFrom(() => [[{}, 1]])
@@ -31,18 +31,18 @@ const CASES: [string, (metrics: Metrics) => void, string][] = [
     '# HELP a A.\n# TYPE a gauge\na 1\n# HELP b B.\n# TYPE b gauge\nb{k="2"} 7\nb{k="1"} 7\nb{k="3"} 7\n',
   ],
   [
-    'what the format gives a meaning to is escaped',
+    'MetricRegistry escapes special characters in help text and label values',
     (metrics) => metrics.gauge('a', 'One\\two\n"three"', ['k']).readFrom(() => [[{ k: 'one\\two\n"three"' }, 1]]),
     '# HELP a One\\\\two\\n"three"\n# TYPE a gauge\na{k="one\\\\two\\n\\"three\\""} 1\n',
   ],
   [
-    'a histogram: each bucket counts the smaller ones, too',
+    'MetricRegistry renders cumulative histogram buckets',
     (metrics) => metrics.histogram('a', 'A.', () => ({ bounds: [0.5, 2], counts: [3, 0, 1], sum: 7.25 })),
     '# HELP a A.\n# TYPE a histogram\n' +
       'a_bucket{le="0.5"} 3\na_bucket{le="2"} 3\na_bucket{le="+Inf"} 4\na_sum 7.25\na_count 4\n',
   ],
   [
-    'numbers as Prometheus reads them',
+    'MetricRegistry formats large, infinite and NaN values for Prometheus',
     (metrics) => {
       const values = [-0.5, 1e21, 2 ** 63, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, Number.NaN]
       metrics.gauge('a', 'A.', ['k']).readFrom(() => values.map((value, i) => [{ k: `${i}` }, value]))
@@ -59,7 +59,7 @@ for (const [name, arrange, expected] of CASES) {
   })
 }
 
-test('numbers are read at every render, and what is no longer there disappears', () => {
+test('MetricRegistry collects values at every render and drops series that no longer exist', () => {
   const metrics = new Metrics()
   const announced = metrics.gauge('announced', 'A.', ['ip'])
   let now = ['192.0.2.1', '192.0.2.2']
@@ -71,7 +71,7 @@ test('numbers are read at every render, and what is no longer there disappears',
   assert.deepEqual(series(), ['announced{ip="192.0.2.3"} 1', 'counted 1'])
 })
 
-test('bugs of the program: a name twice, names the format does not allow', () => {
+test('MetricRegistry rejects duplicate and invalid metric or label names', () => {
   const metrics = new Metrics()
   metrics.counter('a_total', 'A.')
   assert.throws(() => metrics.gauge('a_total', 'A.'), { name: 'AssertionError' })

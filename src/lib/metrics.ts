@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Metrics for Prometheus, in its text format 0.0.4. We have our own small registry because the usual library costs the
- * daemons 20 MB.
+ * Prometheus metric registry for the text exposition format 0.0.4. It is hand-written because the usual client library
+ * would cost each daemon 20 MB.
  *
- * No values are stored here. They are read from their owners at every scrape (`readFrom`). So a changed Service costs
- * nothing here, and 10,000 series take no memory between two scrapes.
+ * The registry stores no values; collector functions read them from their owners at every scrape. A Service change
+ * therefore costs nothing here, and 10,000 series use no memory between scrapes.
  */
 import { AssertionError } from 'node:assert'
 import { bucketsOf, type Distribution, escapeCharacter, formatValue, type Line, Series } from './metric.ts'
 
-/** Media type of the text from `render`. */
+/** Content type of the Prometheus text exposition format. */
 export const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
-/** The properties of a metric, without its values. */
+/** Name, type, help text and label names of a Prometheus metric. */
 export type Description = Readonly<{
   name: string
   type: 'counter' | 'gauge' | 'histogram'
@@ -22,38 +22,44 @@ export type Description = Readonly<{
 type About<L extends string> = Readonly<{ name: string; help: string; labelNames: readonly L[] }>
 type Registered = Description & Readonly<{ lines(): Iterable<Line> }>
 
-/** The metrics of one process. */
+/** Registry of the Prometheus metrics of one process. */
 export class Metrics {
   readonly #registered = new Map<string, Registered>()
 
-  /** Creates a counter. A name that is in use or invalid is a bug. */
+  /** Registers a counter. Throws AssertionError if the name is invalid or already registered. */
   counter<L extends string = never>(name: string, help: string, labelNames: readonly L[] = []): Series<L> {
     return this.#series('counter', { name, help, labelNames })
   }
 
-  /** Creates a gauge, like `counter`. */
+  /** Registers a gauge. Throws AssertionError if the name is invalid or already registered. */
   gauge<L extends string = never>(name: string, help: string, labelNames: readonly L[] = []): Series<L> {
     return this.#series('gauge', { name, help, labelNames })
   }
 
-  /** Adds a histogram that `read` returns at every scrape, like `counter`. */
+  /**
+   * Registers a histogram whose data `read` supplies at every scrape. Throws AssertionError if the name is invalid or
+   * already registered.
+   */
   histogram(name: string, help: string, read: () => Distribution): void {
     this.#register({ name, type: 'histogram', help, labelNames: [], lines: () => bucketsOf(read()) })
   }
 
-  /** Returns all series in the text format: metrics by name, the series of each in the order of reading. */
+  /**
+   * Returns all metrics in the Prometheus text format, sorted by name. The series of a metric keep their collection
+   * order.
+   */
   render(): string {
     return [...this.lines()].join('')
   }
 
-  /** Yields the text of `render` in parts, for callers that send a long one in slices. */
+  /** Yields the Prometheus text output incrementally, so that callers can send a large response in time slices. */
   *lines(): Generator<string> {
     for (const registered of [...this.#registered.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
       yield* linesOf(registered)
     }
   }
 
-  /** Returns all metrics, for the page that lists them. */
+  /** Returns the descriptors of all registered metrics, for the metrics reference documentation. */
   described(): readonly Description[] {
     return [...this.#registered.values()]
   }
@@ -74,7 +80,10 @@ export class Metrics {
   }
 }
 
-/** A metric without series still has its HELP and TYPE lines, which show that it exists. */
+/**
+ * Yields the text format lines of one metric. HELP and TYPE are emitted even without series, to show that the metric
+ * exists.
+ */
 function* linesOf({ name, type, help, lines }: Registered): Generator<string> {
   yield `# HELP ${name} ${help.replace(/[\\\n]/g, escapeCharacter)}\n# TYPE ${name} ${type}\n`
   for (const [labels, value] of lines()) yield `${name}${labels} ${formatValue(value)}\n`

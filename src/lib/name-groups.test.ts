@@ -31,7 +31,7 @@ test('groupNames keeps all of 10,000 Services', () => {
   assert.deepEqual(parse(group(reasons)), new Map(reasons))
 })
 
-test('groupNames drops names of the namespace that has most, wherever the others sort', () => {
+test('groupNames drops names only from the largest namespace, regardless of sort order', () => {
   const flood = Array.from({ length: 10_000 }, (_, at) => [`m/${'x'.repeat(58)}${at}`, 'why'] as const)
   const groups = group([...flood, ['a/db', 'first'], ['z/db', 'last']])
   const parsed = parse(groups)
@@ -49,6 +49,6 @@ test('parseNameGroups skips malformed entries and limits the number of names', (
   assert.equal(parse([{ reason: 'x', names: Array.from({ length: 30_000 }, (_, at) => `${at}`) }]).size, 20_000)
 })
 
-test('sanitizeMessage truncates and removes terminal sequences', () => {
+test('sanitizeMessage truncates a message and removes terminal escape characters', () => {
   assert.equal(sanitizeMessage(`\u001b[2J${'x'.repeat(5000)}`), ` [2J${'x'.repeat(996)}`)
 })

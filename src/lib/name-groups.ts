@@ -6,19 +6,23 @@
 import { interleave } from './fair-share.ts'
 import { type Fields, listAt } from './unchecked.ts'
 
-/** The size of one list as JSON. It is enough for 10,000 Services, and two such lists fit into one object. */
+/**
+ * Maximum size of one grouped status list as JSON, in characters. It is enough for 10,000 Services, and two such lists
+ * fit into one Kubernetes object.
+ */
 export const MAX_LIST_CHARACTERS = 512_000
-/** These match `maxItems` and `maxLength` in the ConfigurationState CRD. */
+/** These limits match `maxItems` and `maxLength` in the ConfigurationState CRD. */
 const MAX_GROUPS = 2000
 const MAX_NAMES = 20_000
 const MAX_NAME_LENGTH = 253
 const MAX_MESSAGE_LENGTH = 1000
-/** Two quotes and a comma. */
+/** Characters that each name adds to a JSON list besides its text: two quotes and a comma. */
 const NAME_OVERHEAD = 3
 
 /**
- * Returns one entry for each distinct value, with its names in `namesField`. The order of the input does not matter. If
- * the list would exceed its limits, names are dropped from the namespaces that have most.
+ * Groups names by their value. Returns one entry for each distinct value, with its names in `namesField`. The order of
+ * the input does not matter. If the list would exceed its size limits, names are dropped from the namespaces that have
+ * the most.
  */
 export function groupNames(
   values: Iterable<readonly [name: string, value: Fields]>,
@@ -39,7 +43,10 @@ export function groupNames(
   return Array.from(groups.values(), ({ value, names }) => ({ ...value, [namesField]: names.toSorted() }))
 }
 
-/** Returns the values by name from an untrusted list. Skips excess entries, and those for which `parse` returns null. */
+/**
+ * Parses an untrusted list in the format of `groupNames` and returns the values by name. Skips excess entries and
+ * entries for which `parse` returns null.
+ */
 export function parseNameGroups<Value>(
   groups: readonly unknown[],
   namesField: string,
@@ -54,7 +61,10 @@ export function parseNameGroups<Value>(
   return values
 }
 
-/** Returns those of the first `maxCount` items of an untrusted list that can be an object name, `namespace/name` or an IP address. */
+/**
+ * Filters the first `maxCount` items of an untrusted list down to strings that can be an object name, `namespace/name`
+ * or an IP address.
+ */
 export function parseNames(items: readonly unknown[], maxCount: number): readonly string[] {
   return items
     .slice(0, maxCount)

@@ -6,23 +6,23 @@ import { nearest } from './nearest.ts'
 const FIELDS = ['addresses', 'autoAssign', 'avoidBuggyIPs', 'serviceAllocation', 'peerASN', 'peerPort', 'vrf']
 
 const CASES: [name: string, word: string, meant: string | undefined][] = [
-  ['a letter is missing', 'adresses', 'addresses'],
-  ['a letter too many', 'addressess', 'addresses'],
-  ['two letters are swapped', 'autoAsisgn', 'autoAssign'],
-  ['swapped letters are one slip, also in a short word', 'vfr', 'vrf'],
-  ['a swap and another slip are two', 'peeeASN', 'peerASN'],
-  ['as many as a word of this length may have', 'perePrt', 'peerPort'],
-  ['only the case differs', 'AVOIDbuggyIPS', 'avoidBuggyIPs'],
-  ['the closest of several', 'peerPrt', 'peerPort'],
-  ['a third of the letters may differ', 'vrx', 'vrf'],
-  ['more may not', 'vxx', undefined],
-  ['three letters of a long word are another word', 'serviceAllacotino', undefined],
-  ['another word', 'loadBalancerIP', undefined],
-  ['nothing written', '', undefined],
-  ['far too long', 'a'.repeat(1_000_000), undefined],
+  ['corrects a missing letter', 'adresses', 'addresses'],
+  ['corrects an extra letter', 'addressess', 'addresses'],
+  ['corrects two swapped letters', 'autoAsisgn', 'autoAssign'],
+  ['treats a swap as one edit, even in a short word', 'vfr', 'vrf'],
+  ['corrects a wrong letter in a seven-letter word', 'peeeASN', 'peerASN'],
+  ['corrects a swap and a missing letter, the maximum for this length', 'perePrt', 'peerPort'],
+  ['ignores case', 'AVOIDbuggyIPS', 'avoidBuggyIPs'],
+  ['picks the closest of several candidates', 'peerPrt', 'peerPort'],
+  ['allows a third of the letters to differ', 'vrx', 'vrf'],
+  ['finds nothing if more than a third of the letters differ', 'vxx', undefined],
+  ['finds nothing for three edits in a long word', 'serviceAllacotino', undefined],
+  ['finds nothing for an unrelated word', 'loadBalancerIP', undefined],
+  ['finds nothing for an empty word', '', undefined],
+  ['finds nothing for an overlong word', 'a'.repeat(1_000_000), undefined],
 ]
 for (const [name, word, meant] of CASES) {
-  test(`did you mean: ${name}`, () => assert.equal(nearest(word, FIELDS), meant))
+  test(`findClosestMatch ${name}`, () => assert.equal(nearest(word, FIELDS), meant))
 }
 
-test('did you mean: there is nothing to choose from', () => assert.equal(nearest('addresses', []), undefined))
+test('findClosestMatch finds nothing without candidates', () => assert.equal(nearest('addresses', []), undefined))

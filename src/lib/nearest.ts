@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** A user's word may have any length, but a longer one is no misspelt name. */
+/** Maximum length of an input for which a suggestion is computed. Longer input cannot be a misspelled name. */
 const LONGEST = 64
-/** Maximum number of wrong letters; with more, it is a different word. */
+/** Maximum edit distance at which a candidate is still suggested. */
 const MOST_WRONG = 2
 
 /**
- * Returns the candidate that was probably meant by a misspelt word: at most two letters and at most a third of them
- * differ, ignoring case. Of several equally near ones, the first.
+ * Returns the candidate that a misspelled word most likely means, or undefined. The case-insensitive edit distance must
+ * be at most 2 and at most a third of the word's length. The first candidate wins a tie.
  */
 export function nearest(word: string, candidates: Iterable<string>): string | undefined {
   if (word.length > LONGEST) return undefined
@@ -21,7 +21,10 @@ export function nearest(word: string, candidates: Iterable<string>): string | un
   return best
 }
 
-/** Damerau's distance: letters to insert, delete, replace or swap. Goes through the table of prefixes by rows. */
+/**
+ * Computes the Damerau-Levenshtein distance (insertions, deletions, substitutions and adjacent swaps), one table row at
+ * a time.
+ */
 function editDistance(a: string, b: string): number {
   let beforePrevious: number[] = []
   let previous = Array.from({ length: b.length + 1 }, (_, column) => column)

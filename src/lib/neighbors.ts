@@ -1,22 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * ARP and neighbour discovery, as layer 2 mode uses them. `os/` implements this on Linux, `test/sim/` in memory, and
- * `test/contract/` tests both with the same suite.
+ * Interface of the ARP and NDP fast path that layer 2 mode uses. It has a Linux implementation and an in-memory one for
+ * the simulator; the same contract tests cover both.
  */
 import type { Link } from './net.ts'
 
-/** `arp` is for IPv4, `ndp` (neighbour discovery) for IPv6. */
+/** Address resolution protocol: `arp` for IPv4, or `ndp` (Neighbor Discovery) for IPv6. */
 export type NeighborProtocol = 'arp' | 'ndp'
 
-/** Returns the protocol for an address in canonical text (lib/ip.ts). */
+/** Returns the address resolution protocol, ARP or NDP, for an IP address in canonical text form. */
 export function protocolOf(ip: string): NeighborProtocol {
   return ip.includes(':') ? 'ndp' : 'arp'
 }
 
-/** Links on which an address is answered, by index. */
+/** The interfaces on which the responder replies for an address: all, or a list of interface indexes. */
 export type LinkChoice = 'all' | readonly number[]
 
-/** An address in canonical text, and where it is answered from now on; null: nowhere, it is no longer ours. */
+/**
+ * Sets the interfaces on which the responder replies for an IP address, given in canonical text form. Null withdraws
+ * the address.
+ */
 export type ReachChange = Readonly<{ ip: string; reach: LinkChoice | null }>
 
 export const ARP_DROPS = [
@@ -28,15 +31,17 @@ export const ARP_DROPS = [
   'suspended',
 ] as const
 /**
- * Why a frame got no answer, in this order: no request; not sent to us; not our address; not ours on this link; not ARP
- * for IPv4 (or not neighbour discovery, truncated, or in a VLAN); suspended.
+ * Reason why a received ARP frame got no reply, in order: not a request; not addressed to this host; address not
+ * announced; address not announced on this interface; malformed (wrong protocol, truncated or VLAN-tagged); responder
+ * suspended.
  */
 export type ArpDrop = (typeof ARP_DROPS)[number]
 
 export const NDP_DROPS = [...ARP_DROPS, 'hopLimit', 'checksum', 'option', 'source'] as const
 /**
- * In addition to those of ARP: a hop limit other than 255; a wrong checksum; an option of length 0, beyond the end, or
- * without an Ethernet address; a source that is a group, or that is unspecified but has a link-layer option.
+ * Reason why a received NDP frame got no reply. In addition to the ARP reasons: a hop limit other than 255; a wrong
+ * checksum; an option that has length 0, overruns the packet or lacks an Ethernet address; a source that is multicast,
+ * or is unspecified but has a link-layer option.
  */
 export type NdpDrop = (typeof NDP_DROPS)[number]
 
@@ -45,60 +50,74 @@ export type NeighborDrops = Readonly<{
   ndp: Readonly<Record<NdpDrop, number>>
 }>
 
-/** Counters since the address was claimed, and drops since the start. Both exclude what the kernel filter drops. */
+/**
+ * ARP and NDP counters: requests and replies per address since it was claimed, and drops since startup. Frames dropped
+ * by the kernel filter are not counted.
+ */
 export type NeighborCounters = Readonly<{
   addresses: readonly Readonly<{ ip: string; requests: number; replies: number }>[]
   drops: NeighborDrops
 }>
 
-/** `lost`: the link is not attached or down, or its queue is full. `suspended`: wait for `confirm`. */
+/**
+ * Result of sending a frame. `lost`: the interface is not attached, is down or has a full queue. `suspended`: the
+ * responder is waiting for `confirm`.
+ */
 export type SendResult = 'sent' | 'lost' | 'suspended'
 
-/** A station with another MAC address has one of our addresses, or is about to take it. */
+/**
+ * An address conflict: a host with another MAC address uses, or is about to use, an address that this node announces.
+ */
 export type NeighborConflict = Readonly<{ ip: string; mac: string; index: number }>
 
 export type NeighborListener = Readonly<{
   /**
-   * The process, or only JavaScript, was paused for `pausedMs`, and nothing is answered now. Check which addresses are
-   * still ours, then call `confirm`.
+   * Called after the process or its event loop stalled for `pausedMs`. The responder has stopped replying; the listener
+   * must check which addresses this node still owns and then call `confirm`.
    */
   onSuspended(pausedMs: number): void
-  /** Called at a limited rate. */
+  /** Called when another host claims an announced address. Calls are rate limited. */
   onConflict(conflict: NeighborConflict): void
 }>
 
-/** A link, and the protocol used there. */
+/** An interface, by index, together with the protocol (ARP or NDP) that is served on it. */
 export type Attachment = Readonly<{ protocol: NeighborProtocol; index: number }>
 
-/** Answers requests for claimed addresses on its own, whatever else the process does. Calls throw Fault. */
+/**
+ * Replies to ARP requests and neighbor solicitations for claimed addresses, independently of the event loop. Its
+ * methods throw OperationalError.
+ */
 export interface NeighborReflex {
   listen(listener: NeighborListener): void
-  /** Starts answering on a link. It needs a MAC address, and for NDP also an IPv6 link-local address. */
+  /** Starts replying on an interface, which needs a MAC address and, for NDP, an IPv6 link-local address. */
   attach(protocol: NeighborProtocol, link: Link): void
-  /** Stops answering there. It is no error if the link no longer exists. */
+  /** Stops replying on an interface. It is not an error if the interface no longer exists. */
   detach(at: Attachment): void
-  /** Changes the claimed addresses. All changes for one protocol take effect between two frames. */
+  /** Updates the claimed addresses. All changes for one protocol take effect atomically between two frames. */
   update(changes: readonly ReachChange[]): void
-  /** Sends a complete Ethernet frame on an attached link. */
+  /** Sends a complete Ethernet frame on an attached interface. */
   send(at: Attachment, frame: Uint8Array): SendResult
-  /** Resumes answering after `onSuspended`. */
+  /** Resumes replying after `onSuspended`. */
   confirm(): void
   /**
-   * Tells that JavaScript is running and will call again within this many milliseconds. If it is late, nothing is
-   * answered until then, and `onSuspended` follows. 0, as at first: no limit. No effect after `close`.
+   * Resets the watchdog: the caller must call again within `withinMs`. If it is late, the responder stops replying and
+   * `onSuspended` follows. 0, the initial value, disables the watchdog. It has no effect after `close`.
    */
   beat(withinMs: number): void
-  /** IPv4 addresses before IPv6 ones, each ascending. */
+  /** Returns the counters, with IPv4 addresses before IPv6 addresses and each in ascending order. */
   counters(): NeighborCounters
-  /** Forgets every address and stops: nothing is answered after this returns. */
+  /** Withdraws all addresses and stops. No reply is sent after this returns. */
   close(): void
 }
 
-/** For our own requests on a link: sends whole Ethernet frames, and receives the answers to anyone's requests. */
+/**
+ * Packet socket for ARP and NDP probes on one interface. It sends complete Ethernet frames and receives the replies to
+ * any host's requests.
+ */
 export interface AnswerPort {
-  /** Sends a frame; it may get lost. */
+  /** Sends a frame without any delivery guarantee. */
   send(frame: Uint8Array): void
-  /** Returns the next answer, which is valid until the next call; null if there is none. */
+  /** Returns the next received reply, or null if there is none. The buffer is valid until the next call. */
   receive(): Uint8Array | null
   close(): void
 }

@@ -1,79 +1,82 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The network interfaces of the kernel. `os/` implements this on Linux, `test/sim/` in memory, and `test/contract/`
- * tests both with the same suite.
+ * Types for the kernel's network interfaces (links) and routes. There is a Linux implementation and an in-memory one
+ * for the simulator; the same contract tests cover both.
  */
 import { type Ip, WIDTH } from './ip.ts'
 import { type Cidr, formatCidr, parseCidr } from './prefix.ts'
 
-/** A network interface. */
+/** A network interface with its flags and addresses, as shown by `ip address`. */
 export type Link = Readonly<{
-  /** The kernel's number of the interface; a new interface of the same name gets a new one. */
+  /** The kernel's interface index. A recreated interface with the same name gets a new index. */
   index: number
   name: string
-  /** Six bytes as `02:00:00:00:00:01`; null for links without an Ethernet address. */
+  /** MAC address such as `02:00:00:00:00:01`, or null if the interface has no Ethernet address. */
   mac: string | null
-  /** Enabled by the administrator. */
+  /** Whether the interface is administratively up. */
   up: boolean
-  /** A cable, or its virtual equivalent, is connected. */
+  /** Whether the interface has a carrier: a cable or its virtual equivalent is connected. */
   carrier: boolean
   broadcast: boolean
   noArp: boolean
-  /** Size of the largest packet, in bytes. */
+  /** Maximum packet size in bytes. */
   mtu: number
-  /** Frames to a group reach its members. */
+  /** Whether the interface supports multicast. */
   multicast: boolean
-  /** Member of a bridge, bond or VRF, whose interface is used instead. */
+  /** Whether the interface is a member of a bridge, bond or VRF, whose interface is used instead. */
   hasMaster: boolean
-  /** Index of that interface; null if there is none, or if it is in another namespace. */
+  /** Index of the bridge, bond or VRF, or null if there is none or it is in another network namespace. */
   master: number | null
   /**
-   * An IPv6 link-local address in use (not one that is still checked for duplicates), in canonical text. Of several, the
-   * one that is least likely to be a floating address.
+   * An IPv6 link-local address that has passed duplicate address detection, in canonical text form. If there are
+   * several, it is the one least likely to be a floating address.
    */
   linkLocal: string | null
-  /** A VRRP daemon may have added `linkLocal`, and may move it to another machine. */
+  /** Whether a VRRP daemon may have added `linkLocal` and may move it to another machine. */
   linkLocalMayFloat?: boolean
-  /** Addresses in use except link-local IPv6 ones, in the kernel's order, at most 64 of each family. */
+  /** Usable addresses other than IPv6 link-local ones, in the kernel's order, with at most 64 per IP family. */
   addresses: readonly LinkAddress[]
   /**
-   * The prefixes that the routing tables reach on this link without a gateway, as `192.0.2.0/24`. Absent if the routes
-   * do not tell, and the prefixes of the addresses stand in for them: the link is down, it is a tunnel, or the tables
-   * are too large to read.
+   * Prefixes such as `192.0.2.0/24` that the routing tables reach on this interface without a gateway. It is absent if
+   * the interface is down or a tunnel, or if the tables are too large to read; the prefixes of `addresses` are then
+   * used instead.
    */
   onLinkPrefixes?: readonly string[]
-  /** The link is the device of a VRF. */
+  /** Whether the interface is a VRF device. */
   isVrf?: boolean
 }>
 
-/** A packet for which a route is looked up, as in `ip route get`. */
+/** Parameters of a route lookup, as in `ip route get`. */
 export type RouteQuery = Readonly<{
   to: Ip
-  /** Our address, which policy routing may depend on; null: the kernel chooses it. */
+  /** Source address, on which policy routing may depend, or null to let the kernel choose. */
   from: Ip | null
-  /** The device of a VRF, or the interface of a link-local address; null: the default VRF. */
+  /** The VRF device, or the interface of a link-local address. Null selects the default VRF. */
   device: string | null
 }>
 
-/** How the kernel would send a packet. */
+/** Result of a route lookup: how the kernel would send a packet. */
 export type KernelRoute = Readonly<{
   /** The name of the outgoing interface. */
   link: string
-  /** The destination is the next hop: no router lies in between. */
+  /** Whether the destination is itself the next hop, with no router in between. */
   isOnLink: boolean
-  /** The source address in canonical text; null if the node has none for this destination. */
+  /** Source address in canonical text form, or null if the node has none for this destination. */
   source: string | null
 }>
 
-/** An address in canonical text, and the length of its prefix on the link; the full length: it stands alone. */
+/**
+ * An address of a network interface in canonical text form, with its prefix length. A /32 or /128 implies no attached
+ * network.
+ */
 export type LinkAddress = Readonly<{
   address: string
   prefixBits: number
-  /** The address is deprecated, or a VRRP daemon may have added it: it may move to another machine. */
+  /** Whether the address may move to another machine, because it is deprecated or a VRRP daemon may have added it. */
   mayFloat?: boolean
 }>
 
-/** The first digits of the MAC addresses that move between the machines of a redundant group. */
+/** Prefixes of the virtual MAC addresses that first-hop redundancy protocols move between machines. */
 const VIRTUAL_MACS = [
   '00:00:5e:00:01:', // VRRP for IPv4 (RFC 9568 §7.3), and CARP
   '00:00:5e:00:02:', // VRRP for IPv6
@@ -85,16 +88,17 @@ const VIRTUAL_MACS = [
 ]
 
 /**
- * Whether the MAC address of the link may belong to another machine at this moment, as that of keepalived's `use_vmac`
- * does. One frame from such a link makes switches send the traffic of that machine here.
+ * Reports whether an interface has a virtual MAC address, such as one from keepalived's `use_vmac`, that may currently
+ * belong to another machine. A single frame from such an interface makes switches divert that machine's traffic to this
+ * node.
  */
 export function hasVirtualMac({ mac }: Pick<Link, 'mac'>): boolean {
   return mac !== null && VIRTUAL_MACS.some((start) => mac.startsWith(start))
 }
 
 /**
- * The networks to which these links are attached, each once: the prefixes of their addresses, and their on-link routes.
- * A single address is no network. To find out whether an address is reached without a gateway, use on-link.ts.
+ * Returns the distinct networks to which the interfaces are attached: the prefixes of their addresses and their on-link
+ * routes, excluding /32 and /128. To check whether an address is reachable without a gateway, use on-link.ts.
  */
 export function networksOf(links: readonly Link[]): readonly Cidr[] {
   const all = links
@@ -104,21 +108,24 @@ export function networksOf(links: readonly Link[]): readonly Cidr[] {
   return [...new Map(networks.map((network) => [formatCidr(network), network])).values()]
 }
 
-/** `192.0.2.5/24`. */
+/** Formats an interface address with its prefix length, such as `192.0.2.5/24`. */
 export function formatAddress({ address, prefixBits }: LinkAddress): string {
   return `${address}/${prefixBits}`
 }
 
-/** The links of this network namespace. */
+/** Tracks the network interfaces of this network namespace and looks up routes. */
 export interface Links {
-  /** All links, as of the last change. */
+  /** Returns all interfaces as of the last change notification. */
   list(): readonly Link[]
   /**
-   * Asks the routing table, including its policy rules. Null if there is no route. `onChange` does not report every
-   * change of the result: routes through gateways change too often on a node.
+   * Looks up a route in the kernel, including policy rules. Returns null if there is none. `onChange` does not report
+   * every change of the result, because gateway routes change too often on a node.
    */
   lookUpRoute(query: RouteQuery): KernelRoute | null
-  /** Calls back after each change, once for simultaneous changes. Listeners stay until `close`. */
+  /**
+   * Registers a listener that is called after each change, once for simultaneous changes. It stays registered until
+   * `close`.
+   */
   onChange(listener: () => void): void
   close(): void
 }

@@ -1,16 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How much the daemons keep of the objects that tenants can write. The API server accepts 1.5 MiB for each object, and every
- * node would pay for that. `kube/trim.ts` enforces the limits, and names each field that exceeds one in `metadata.truncated`.
- * Code that decides by such a field must treat it as unknown. docs/limits.md lists the limits for users.
+ * Limits on how much the daemons cache of objects that tenants can write. The API server accepts 1.5 MiB per object,
+ * which would otherwise cost memory on every node. `kube/transform.ts` enforces the limits and lists each field that
+ * exceeds one in `metadata.truncated`. Code that depends on such a field must treat it as unknown. docs/limits.md
+ * documents the limits for users.
  */
 
-/** `items` counts the entries of a list or map. `chars` counts keys and values, or the JSON text of a nested value. */
+/**
+ * Size limit of a cached field. `items` counts the entries of a list or map; `chars` counts the characters of keys and
+ * values, or of the JSON text of a nested value.
+ */
 export type Limit = Readonly<{ items: number; chars: number }>
 
 export const LIMITS = {
   'metadata.labels': { items: 128, chars: 8192 },
-  /** Only the loss of one of our own annotations counts as truncation. */
+  /** Only the loss of a MetalLB annotation is recorded as truncation. */
   'metadata.annotations': { items: 128, chars: 8192 },
   'spec.selector': { items: 64, chars: 4096 },
   'spec.ports': { items: 1000, chars: Infinity },
@@ -19,11 +23,11 @@ export const LIMITS = {
   /** Beyond this limit, only the `ip` of each entry is kept. */
   'status.loadBalancer': { items: Infinity, chars: 4096 },
   'status.loadBalancer.ingress': { items: 256, chars: Infinity },
-  /** Of an EndpointSlice. Kubernetes has the same limit for the items. The characters are those of distinct node names. */
+  /** Applies to EndpointSlices. Kubernetes has the same item limit. `chars` counts the distinct node names. */
   endpoints: { items: 1000, chars: 65_536 },
-  /** Of a GlobalService. The items are those of each list. 100 hostnames and 100 clusters of the greatest length fit in. */
+  /** Applies to GlobalServices. `items` applies to each list. 100 hostnames and 100 clusters of maximum length fit. */
   spec: { items: 256, chars: 40_000 },
-  /** Of a GlobalService. */
+  /** Applies to GlobalServices. */
   status: { items: Infinity, chars: 131_072 },
   /** Of a DNSEndpoint that we maintain: an A and an AAAA record for each of 100 hostnames. */
   'spec.endpoints': { items: 200, chars: 131_072 },
@@ -31,7 +35,7 @@ export const LIMITS = {
 
 export type LimitedField = keyof typeof LIMITS
 
-/** Anything that carries the list of its truncated fields: the metadata of an object, or a parsed Service. */
+/** A value that lists its truncated fields: the metadata of an object, or a parsed Service. */
 export type Truncatable = Readonly<{ truncated?: readonly LimitedField[] }>
 
 /** Returns the first of `fields` that exceeded its limit, or undefined if all of them are complete. */
@@ -42,7 +46,9 @@ export function findTruncated(
   return truncated && fields.find((field) => truncated.includes(field))
 }
 
-/** Returns a clause such as `spec.ports exceeds the limit of 1000 entries`. */
+/**
+ * Formats the message for a field that exceeds its size limit, such as `spec.ports exceeds the limit of 1000 entries`.
+ */
 export function describeLimit(field: LimitedField): string {
   const { items, chars }: Limit = LIMITS[field]
   const limits = [

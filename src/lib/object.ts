@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Kubernetes objects as a source delivers them, before their fields are validated. */
+/**
+ * The metadata of a Kubernetes object as an object source delivers it, before the object's other fields are validated.
+ */
 import type { LimitedField } from './object-limits.ts'
 import type { ObjectRef, Problem } from './problem.ts'
 import { type Fields, fieldsOf, listAt, textAt } from './unchecked.ts'
@@ -9,17 +11,22 @@ export type ObjectMeta = Readonly<{
   namespace: string
   labels: Readonly<Record<string, string>>
   annotations: Readonly<Record<string, string>>
-  /** RFC 3339; absent in hand-written manifests. */
+  /** Creation time in RFC 3339 format. It is absent in hand-written manifests. */
   creationTimestamp?: string
-  /** RFC 3339. The object is being deleted, but finalizers keep it until they are done. */
+  /** Deletion time in RFC 3339 format. It is set while finalizers delay the deletion. */
   deletionTimestamp?: string
   uid?: string
   resourceVersion?: string
-  /** The fields that exceed their limits and were not kept in full. Only `kube/trim.ts` sets this; absent if there are none. */
+  /**
+   * Fields that exceeded their size limits and were truncated by `kube/transform.ts`. It is absent if there are none.
+   */
   truncated?: readonly LimitedField[]
 }>
 
-/** `spec`, `status` and the other sections (`data`, `endpoints`, …) are unchecked; the model validates them. */
+/**
+ * An unstructured Kubernetes object. `spec`, `status` and other sections (`data`, `endpoints`, …) are not validated
+ * until the model parses them.
+ */
 export type KubeObject = Readonly<{
   apiVersion: string
   kind: string
@@ -27,33 +34,39 @@ export type KubeObject = Readonly<{
   [section: string]: unknown
 }>
 
-/** Returns the key of an object: kind, namespace and name. Versions of one kind are the same object. */
+/**
+ * Returns the cache key `kind/namespace/name`. It omits the API version, because all versions of a kind denote the same
+ * object.
+ */
 export function keyOf(kind: string, namespace: string, name: string): string {
   return `${kind}/${namespace}/${name}`
 }
 
-/** Returns the key of the object that this refers to. */
+/** Returns the cache key `kind/namespace/name` for an object reference. */
 export function keyOfRef({ kind, namespace, name }: ObjectRef): string {
   return keyOf(kind, namespace, name)
 }
 
-/** Returns the key of this object. */
+/** Returns the cache key `kind/namespace/name` of a Kubernetes object. */
 export function keyOfObject({ kind, metadata }: KubeObject): string {
   return keyOf(kind, metadata.namespace, metadata.name)
 }
 
-/** Returns the condition with this type in the status of any object; no fields if there is none. */
+/** Returns the entry of `status.conditions` with the given type, or an empty object if there is none. */
 export function conditionOf(object: unknown, type: string): Fields {
   return fieldsOf(listAt(object, 'status', 'conditions').find((condition) => textAt(condition, 'type') === type))
 }
 
-/** Compares versions of one kind, decimal integers without leading zeros; negative if `a` is older. */
+/**
+ * Compares two resourceVersions of one kind as decimal integers without leading zeros. The result is negative if `a` is
+ * older.
+ */
 export function compareVersions(a: string, b: string): number {
   if (a.length !== b.length) return a.length - b.length
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-/** Returns the reference to this object for problems and writes. */
+/** Returns the kind, namespace and name of an object, for use in problems and status writes. */
 export function refOf({ kind, metadata }: KubeObject): ObjectRef {
   return { kind, namespace: metadata.namespace, name: metadata.name }
 }
@@ -63,9 +76,9 @@ export type ObjectEvent =
   | Readonly<{ type: 'deleted'; object: KubeObject }>
 
 /**
- * Gets the objects of a source, which is a directory (`manifests/`) or an API server (`kube/`). `onEvents` gets the
- * initial objects as one batch, then each batch of changes. `onProblems` gets the complete list of what the source
- * cannot read, whenever that list changes.
+ * Receives the objects of a source, which is a manifest directory or an API server. `onEvents` receives the initial
+ * objects as one batch and then each batch of changes. `onProblems` receives the complete list of read errors whenever
+ * it changes.
  */
 export type ObjectListener = Readonly<{
   onEvents(events: readonly ObjectEvent[]): void
@@ -73,30 +86,36 @@ export type ObjectListener = Readonly<{
 }>
 
 export interface ObjectSource {
-  /** Resolves when the initial objects have been delivered. */
+  /** Starts the source and resolves when the initial objects have been delivered. */
   start(listener: ObjectListener): Promise<void>
-  /** Reads changes since the last event, as some may have been missed. Resolves when they were delivered. */
+  /** Fetches any changes that may have been missed since the last event, and resolves when they have been delivered. */
   refresh(): Promise<void>
-  /** Adds file, line and column to a problem, if this source knows them. */
+  /** Adds the file, line and column to a problem if this source knows them. */
   locate(problem: Problem): Problem
   stop(): Promise<void>
 }
 
-/** What we write to an object: only the status and our own annotations. `null` removes an annotation. */
+/** An update of an object's status and MetalLB-managed annotations. A null value removes an annotation. */
 export type StatusWrite = Readonly<{
   object: ObjectRef
   status: Readonly<Record<string, unknown>>
   annotations: Readonly<Record<string, string | null>>
   /**
-   * Set if the writer does not know the whole status of a Service. The write then replaces only the conditions of these types,
-   * and `loadBalancer` only if `status` has it.
+   * Condition types to replace, set if the writer does not know the complete status of a Service. Other conditions are
+   * preserved, and `loadBalancer` is replaced only if `status` contains it.
    */
   ownedConditions?: readonly string[]
-  /** The version that this is based on. If set, the write succeeds only while the object has it. */
+  /**
+   * The resourceVersion on which the write is based. If set, the write succeeds only if the object still has this
+   * version.
+   */
   resourceVersion?: string
 }>
 
-/** `gone`: there is no such object. `outdated`: it has changed; decide again. Neither has written anything. */
+/**
+ * Result of a status write. `gone`: the object does not exist. `outdated`: it has changed and must be reconciled again.
+ * Nothing was written in either case.
+ */
 export type WriteOutcome =
   | Readonly<{ type: 'written'; resourceVersion?: string }>
   | Readonly<{ type: 'gone' }>
@@ -107,7 +126,7 @@ export type EventWrite = Readonly<{
   type: 'Normal' | 'Warning'
   reason: string
   message: string
-  /** Uid of the object; without it, `kubectl describe` does not show the event. */
+  /** UID of the involved object. Without it, `kubectl describe` does not show the Event. */
   uid?: string
   /** Annotations of the Event, for programs that read it. The message must depend on them: equal messages share one Event. */
   annotations?: Readonly<Record<string, string>>
@@ -116,22 +135,30 @@ export type EventWrite = Readonly<{
 /** The condition that the sink adds to a ConfigurationState whose CRD lacks some of the status fields. */
 export const CRD_OUTDATED_CONDITION = 'metallb.io/CRDOutdated'
 
-/** Destination of results. Both calls throw Fault if the write failed; the caller's loop retries. */
+/**
+ * Destination for statuses and Events. Both methods throw OperationalError if the write fails, and the caller retries.
+ */
 export interface ObjectSink {
   writeStatus(write: StatusWrite): Promise<WriteOutcome>
   writeEvent(event: EventWrite): Promise<void>
 }
 
-/** The annotation with which an IPAddressPool or a BGPPeer names the objects that it replaces (model/replaces.ts). */
+/** Annotation with which an IPAddressPool or BGPPeer names the objects that it replaces. */
 export const REPLACES = 'metallb.io/replaces'
 
-/** The kind that reserves addresses and remembers who had them (model/reservation.ts). */
+/** Kind of the custom resource that reserves addresses and records their previous owners. */
 export const RESERVATION = 'AddressReservation'
 
-/** Whether this AddressReservation is a note of the controller. Its first status creates it, and an empty one deletes it. */
+/**
+ * Reports whether an AddressReservation is a retention record owned by the controller. Writing its first status creates
+ * it, and writing an empty status deletes it.
+ */
 export function isNote({ kind, name }: Pick<ObjectRef, 'kind' | 'name'>): boolean {
   return kind === RESERVATION && name.startsWith('service.')
 }
 
-/** How many entries of a Service's spec.externalIPs are read. A tenant can write any number; a Gateway has 16 at most. */
+/**
+ * Maximum number of entries read from a Service's spec.externalIPs. A tenant can write any number, but a Gateway has at
+ * most 16.
+ */
 export const MOST_EXTERNAL_IPS = 16

@@ -1,21 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides whether an address is on-link, that is, reached without a gateway (RFC 4861 §2.1). The routing table decides
- * this, not the prefix lengths of our addresses (RFC 5942): DHCPv6 and many clouds assign a /128 or /32 and add a route.
+ * Determines whether an address is on-link, that is, reachable without a gateway (RFC 4861 §2.1). This depends on the
+ * routing table, not on the prefix lengths of local addresses (RFC 5942), because DHCPv6 and many clouds assign a /128
+ * or /32 and add a route.
  *
- * This is the pure form, for many addresses at once. It does not see policy rules, or a more specific route through a
- * gateway. Where one destination matters, such as a BGP peer, ask `Links.lookUpRoute`.
+ * This pure implementation suits checking many addresses. It ignores policy rules and more specific routes through a
+ * gateway. For a single important destination, such as a BGP peer, use `LinkMonitor.lookUpRoute`.
  */
 import { type Ip, parseIp } from './ip.ts'
 import { formatAddress, type Link } from './net.ts'
 import { type Cidr, contains, parseCidr } from './prefix.ts'
 
-/** A link, and our address on it. */
+/** An interface on which a destination is on-link, and this node's address on that interface. */
 export type OnLink = Readonly<{ link: Link; own: Ip }>
 
 /**
- * The link with the longest on-link prefix that contains `ip`, and our address there. Null if there is no such link with
- * an address of that family. Our own addresses are on their links.
+ * Returns the interface with the longest on-link prefix that contains `ip`, and the local address on it. Returns null
+ * if no such interface has an address of that IP family. A local address is on-link on its own interface.
  */
 export function onLink(ip: Ip, links: readonly Link[]): OnLink | null {
   let best: (OnLink & Readonly<{ prefixBits: number }>) | null = null

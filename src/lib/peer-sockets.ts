@@ -1,65 +1,76 @@
 // SPDX-License-Identifier: Apache-2.0
-/** TCP with the options that routing protocols need. `os/` implements it on Linux, `test/sim/` in memory. */
+/**
+ * A TCP connection with the socket features that BGP needs. There is a Linux implementation and an in-memory one for
+ * the simulator.
+ */
 import type { ByteStream, SocketAddress } from './sockets.ts'
 
 export type PeerStream = ByteStream &
   Readonly<{
-    /** Our address on the connection, if known: a next hop that the peer can reach. */
+    /** Local address of the connection, if known. The peer can reach it, so it is usable as a next hop. */
     local?: SocketAddress
-    /** Lets the last bytes go out from `local`, although this machine has lost that address. */
+    /** Allows the remaining bytes to be sent from `local` even though this host has lost that address. */
     keepSource?(): void
-    /** Whether the kernel has had to send data again, and still has no answer. */
+    /** Reports whether the kernel has retransmitted data that is still unacknowledged. */
     isUnanswered?(): boolean
   }>
 
 export type PeerDial = Readonly<{
-  /** A link-local address needs its interface (`fe80::1%eth0`), or `device`. */
+  /** Address of the peer. A link-local address needs a zone (`fe80::1%eth0`) or `device`. */
   to: SocketAddress
-  /** Our address; default: the kernel takes that of the route. */
+  /** Source address. By default, the kernel selects it from the route. */
   from?: string
-  /** An interface, or the device of a VRF. */
+  /** Interface or VRF device to bind to. */
   device?: string
-  /** 1 to 80 bytes as UTF-8. */
+  /** TCP MD5 password of 1 to 80 bytes in UTF-8. */
   md5?: string
-  /** Packets with a lower TTL are dropped (GTSM); default: 0. */
+  /** Minimum TTL of accepted packets (GTSM). Defaults to 0. */
   minTtl?: number
   timeoutMs: number
 }>
 
-/** Conditions for a peer that connects to us. */
+/** TCP MD5 password and minimum TTL that inbound connections from a BGP peer must satisfy. */
 export type PeerAccess = Readonly<{ md5?: string; minTtl?: number }>
 
 export type PeerListen = Readonly<{
-  /** `::` also accepts IPv4, and reports IPv4 addresses as such. Port 0: any free port. */
+  /** Address to listen on. `::` also accepts IPv4 and reports plain IPv4 addresses. Port 0 picks a free port. */
   local: SocketAddress
-  /** An interface, or the device of a VRF. Without it, connections through a VRF are not accepted. */
+  /** Interface or VRF device to bind to. Without it, connections through a VRF are not accepted. */
   device?: string
-  /** By address (`192.0.2.1`, `fe80::1%eth0`). Connections from other addresses are reset. */
+  /** Allowed peers by address (`192.0.2.1`, `fe80::1%eth0`). Connections from other addresses are reset. */
   peers: ReadonlyMap<string, PeerAccess>
   onStream(stream: PeerStream): void
-  /** Called for later errors, for the log. The socket stays open if possible. */
+  /** Called for errors that occur after listening has started, for logging. The socket stays open if possible. */
   onFault(fault: Error): void
 }>
 
 export interface PeerListener {
   readonly local: SocketAddress
-  /** Sets the conditions for new connections. Throws Fault `tooManyKeys`, `badPassword` or `noAddress`. */
+  /**
+   * Replaces the allowed peers for new connections. Throws OperationalError `tooManyKeys`, `badPassword` or
+   * `noAddress`.
+   */
   setPeers(peers: ReadonlyMap<string, PeerAccess>): void
-  /** Accepts no more connections; existing ones stay open. */
+  /** Stops accepting connections. Established connections stay open. */
   close(): void
 }
 
-/** An established TCP connection of another process. Addresses are in canonical text, without a scope. */
+/**
+ * An established TCP connection that belongs to another process. Addresses are in canonical text form without a zone.
+ */
 export type ForeignConnection = Readonly<{
   local: SocketAddress
   remote: SocketAddress
-  /** The index of the interface or VRF device to which the socket is bound; 0: none. */
+  /** Index of the interface or VRF device to which the socket is bound, or 0 if it is unbound. */
   deviceIndex: number
-  /** The DSCP of the packets that it sends (RFC 2474). */
+  /** DSCP value of the packets that the socket sends (RFC 2474). */
   dscp: number
 }>
 
-/** Opens sockets to and from peers. Both calls reject with a Fault that says what is missing. */
+/**
+ * Opens outbound and listening TCP sockets for BGP sessions. Both methods reject with an OperationalError that names
+ * the cause.
+ */
 export interface PeerSockets {
   dial(dial: PeerDial): Promise<PeerStream>
   listen(listen: PeerListen): Promise<PeerListener>

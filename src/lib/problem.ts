@@ -1,29 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Diagnostic } from './diagnostic.ts'
 
-/** A user's mistake, as a value for the log, the webhook, ConfigurationState, `check` and `simulate`. */
+/** Reference to a Kubernetes object by kind, namespace and name. */
 export type ObjectRef = Readonly<{ kind: string; namespace: string; name: string }>
 
+/**
+ * A configuration error or warning, as reported in the log, the webhook, ConfigurationState, `check` and `simulate`.
+ */
 export type Problem = Diagnostic &
   Readonly<{
     severity: 'error' | 'warning'
     object: ObjectRef
-    /** Path of the wrong field as a user would write it (`spec.addresses[1]`); '' if there is none. */
+    /** Path of the invalid field, such as `spec.addresses[1]`, or '' if the problem concerns no field. */
     field: string
-    /** Whether a missing object may still solve it (an alias, a Secret, a profile). */
+    /**
+     * Whether the problem may resolve itself once a missing object (a community alias, Secret or BFD profile) is
+     * created.
+     */
     transient: boolean
-    /** Place of the field, known for objects from files. `line` and `column` count from 1. */
+    /** Position of the field, for objects loaded from files. `line` and `column` are 1-based. */
     file?: string
     line?: number
     column?: number
   }>
 
-/** Returns a problem that concerns no object, or one that has no readable name. */
+/** Creates a problem that concerns no object, or an object without a readable name. */
 export function generalProblem(severity: Problem['severity'], code: string, message: string): Problem {
   return { severity, object: { kind: '', namespace: '', name: '' }, field: '', code, message, transient: false }
 }
 
-/** The path as a user would write it, as in `spec.addresses[1]` and `matchLabels["example.com/zone"]`. */
+/** Formats a field path for users, such as `spec.addresses[1]` or `matchLabels["example.com/zone"]`. */
 export function fieldText(path: readonly (string | number)[]): string {
   return path.reduce<string>((text, part) => {
     if (typeof part === 'number') return `${text}[${part}]`
@@ -32,7 +38,9 @@ export function fieldText(path: readonly (string | number)[]): string {
   }, '')
 }
 
-/** One line for a person: the object and its field, or the file and line, and what is wrong. */
+/**
+ * Formats a problem as one human-readable line: the object and field, or the file and line, followed by the message.
+ */
 export function sentenceOf(problem: Problem): string {
   const { object, field, message } = problem
   const words = object.kind === '' ? [fileLineOf(problem)] : [object.kind, object.name, field]
@@ -40,7 +48,7 @@ export function sentenceOf(problem: Problem): string {
   return place === '' ? message : `${place}: ${message}`
 }
 
-/** `file:line`; '' for a problem that is not from a file. */
+/** Formats the position of a problem as `file:line`. Returns '' if the problem is not from a file. */
 export function fileLineOf({ file = '', line }: Problem): string {
   return line === undefined ? file : `${file}:${line}`
 }

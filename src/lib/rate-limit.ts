@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A token bucket rate limit. Callers store the bucket and pass in the time, so it can be used without a clock. */
 
-/** A bucket holds at most `burst` tokens, and gains one token every `refillMs` milliseconds. */
+/**
+ * The parameters of a token bucket rate limit. A bucket holds at most `burst` tokens and gains one token every
+ * `refillMs` milliseconds.
+ */
 export type RateLimit = Readonly<{ burst: number; refillMs: number }>
 
 /** The number of tokens, possibly fractional, that a bucket held at `atMs` on a monotonic clock. */

@@ -11,7 +11,7 @@ const CASES: [string, string][] = [
   ['abcad', 'c2 a3 d4'],
 ]
 for (const [keys, expected] of CASES) {
-  test(`of three at most, after ${keys}: ${expected}`, () => {
+  test(`setBounded with a limit of three keeps ${expected} after inserting the keys ${keys}`, () => {
     const map = new Map<string, number>()
     for (const [value, key] of keys.split('').entries()) remember(map, { key, value, most: 3 })
     assert.equal([...map].map((entry) => entry.join('')).join(' '), expected)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** Puts an entry last in a map of limited size, and removes the oldest entry if there are too many. */
+/** Sets an entry as the newest in a size-limited map, and evicts the oldest entry if the map exceeds `maxSize`. */
 export function remember<K, V>(map: Map<K, V>, { key, value, most }: Readonly<{ key: K; value: V; most: number }>) {
   map.delete(key)
   map.set(key, value)

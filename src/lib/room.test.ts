@@ -5,36 +5,39 @@ import { SharedRoom, sourceOf } from './room.ts'
 
 const SOURCES: readonly (readonly [string, string, string])[] = [
   ['IPv4', '192.0.2.1', '192.0.2.1'],
-  ['IPv4 as a socket of both families tells it', '::ffff:192.0.2.1', '192.0.2.1'],
-  ['IPv6: all that one station may have', '2001:db8:1:2:3:4:5:6', '2001:db8:1:2::'],
-  ['IPv6 of a link', 'fe80::1%eth0', 'fe80::'],
-  ['a local socket', '', ''],
+  ['IPv4-mapped IPv6 from a dual-stack socket', '::ffff:192.0.2.1', '192.0.2.1'],
+  ['global IPv6, reduced to its /64', '2001:db8:1:2:3:4:5:6', '2001:db8:1:2::'],
+  ['link-local IPv6 with a zone', 'fe80::1%eth0', 'fe80::'],
+  ['a Unix socket without an address', '', ''],
 ]
 for (const [name, address, source] of SOURCES) {
-  test(`source, ${name}`, () => assert.equal(sourceOf(address), source))
+  test(`getSourceKey derives the client key for ${name}`, () => assert.equal(sourceOf(address), source))
 }
 
-/** `a1` is the first connection from a. A symbol behind it is its standing (none: the lowest), a number its size. */
+/**
+ * Space-separated connection events. `a1` is the first connection from source a. Each `+` raises its trust level, and
+ * `:n` sets its size.
+ */
 type Step = string
 const CASES: readonly (readonly [string, Step, string])[] = [
-  ['there is room for all', 'a1 b1 c1 d1', ''],
-  ['the first of those from where most come', 'a1 b1 b2 c1 d1', 'b1'],
-  ['whoever comes counts with the others from there', 'a1 b1 b2 a2 a3', 'a1'],
-  ['one from everywhere: the first of all', 'a1 b1 c1 d1 e1', 'a1'],
-  ['one after another', 'a1 a2 a3 a4 b1 b2 c1', 'a1 a2 a3'],
-  ['whoever has shown something stays', 'a1+ a2+ b1 c1 d1', 'b1'],
-  ['until all others have shown more', 'a1+ a2+ b1++ c1++ d1', 'a1'],
-  ['whoever comes gets in also where all have shown something', 'a1+ a2+ b1+ c1+ d1', 'a1'],
-  ['and goes when the next one comes', 'a1+ a2+ b1+ c1+ d1 e1', 'a1 d1'],
-  ['what was shown later counts', 'a1 b1 c1 d1 a1+ e1', 'b1'],
-  ['the one that takes up more', 'a1 b1:2 c1 d1', 'b1'],
-  ['whoever was heard since goes later', 'b1 b2 a1 c1 b1 d1', 'b2'],
-  ['more is kept of one than there is room for: it goes itself', 'a1 b1 c1 b1:3', 'b1'],
-  ['more is kept of one that has shown something: the others go', 'a1 b1 c1+ c1+:3', 'a1'],
-  ['whoever comes with more than there is room for drives all others out', 'a1 b1 c1:5', 'a1 b1'],
+  ['evicts nothing within the limit', 'a1 b1 c1 d1', ''],
+  ['evicts the oldest connection of the source that has the most', 'a1 b1 b2 c1 d1', 'b1'],
+  ['counts a new connection toward its source', 'a1 b1 b2 a2 a3', 'a1'],
+  ['evicts the oldest connection if every source has one', 'a1 b1 c1 d1 e1', 'a1'],
+  ['keeps evicting from the largest source as connections arrive', 'a1 a2 a3 a4 b1 b2 c1', 'a1 a2 a3'],
+  ['keeps trusted connections while untrusted ones exist', 'a1+ a2+ b1 c1 d1', 'b1'],
+  ['evicts a trusted connection if all others have a higher trust level', 'a1+ a2+ b1++ c1++ d1', 'a1'],
+  ['admits a new connection even if all others are trusted', 'a1+ a2+ b1+ c1+ d1', 'a1'],
+  ['evicts an untrusted connection when the next one arrives', 'a1+ a2+ b1+ c1+ d1 e1', 'a1 d1'],
+  ['honors a trust level that was raised later', 'a1 b1 c1 d1 a1+ e1', 'b1'],
+  ['evicts the connection with the largest cost', 'a1 b1:2 c1 d1', 'b1'],
+  ['evicts an idle connection before a recently active one', 'b1 b2 a1 c1 b1 d1', 'b2'],
+  ['evicts a connection that grows beyond the remaining budget', 'a1 b1 c1 b1:3', 'b1'],
+  ['evicts untrusted connections when a trusted one grows', 'a1 b1 c1+ c1+:3', 'a1'],
+  ['evicts all others for a new connection that exceeds the whole budget', 'a1 b1 c1:5', 'a1 b1'],
 ]
 for (const [name, steps, expected] of CASES) {
-  test(`room for 4: ${name}`, () => {
+  test(`ConnectionLimiter with a limit of 4 ${name}`, () => {
     const room = new SharedRoom<string>(4)
     const gone = steps.split(' ').flatMap((step) => {
       const [, key = '', signs = '', size = '1'] = /^(\w+)(\+*)(?::(\d))?$/.exec(step) ?? []
@@ -45,7 +48,7 @@ for (const [name, steps, expected] of CASES) {
   })
 }
 
-test('whoever has left makes room, once', () => {
+test('ConnectionLimiter frees the capacity of a removed connection only once', () => {
   const room = new SharedRoom<string>(2)
   const guest = { source: 'a', size: 1, standing: 0 }
   room.admit('a1', guest)

@@ -1,41 +1,48 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Shares the room at a listener that anyone can reach. A new connection is always admitted; if there is not enough
- * room, another one has to go. That is one with the lowest standing; among these, one of the source that takes most
- * room; and of that source, the one that was silent for longest. So a client with many connections loses its own, and a
- * client that sends promptly is served before it would be closed. The cost grows with the number of sources, not of
- * connections.
- */
+/** A connection tracked by ConnectionLimiter, with the attributes that determine its eviction order. */
 import { formatIp, parseIp } from './ip.ts'
 import { mask } from './prefix.ts'
 
 export type Guest = Readonly<{
-  /** `sourceOf` its address. */
+  /** Source key of the remote address, from `getSourceKey`. */
   source: string
-  /** In the unit of the limit: connections, or bytes in memory. */
+  /** Cost of the connection in the unit of the limit: connections, or bytes of memory. */
   size: number
-  /** Rank of a connection; those with the lowest go first. */
+  /** Trust level of the connection. Connections with the lowest level are evicted first. */
   standing: number
 }>
 
-/** A host may have any number of IPv6 addresses in its /64 (RFC 4291 §2.5.4), so the /64 counts as one source. */
+/**
+ * Prefix length by which IPv6 clients are grouped, because one host may use any number of addresses in its /64 (RFC
+ * 4291 §2.5.4).
+ */
 const STATION_BITS = 64
 
-/** Returns the source of a connection as a key; '' if the text is not an IP address. */
+/**
+ * Returns the key by which a client is rate limited: its IPv4 address or its IPv6 /64. Returns '' if the text is not an
+ * IP address.
+ */
 export function sourceOf(address: string): string {
   const ip = parseIp(address.split('%', 1)[0] ?? '')
   if (ip === undefined) return ''
   return formatIp(ip.family === 'ipv4' ? ip : mask(ip, STATION_BITS))
 }
 
-/** Connections of one source with the same standing. */
+/** Connections from one source that have the same trust level. */
 type Group<Key> = { readonly standing: number; readonly keys: Set<Key>; taken: number }
 
+/**
+ * Limits the total cost of the connections to an unauthenticated server. A new connection is always admitted, and
+ * others are evicted if the budget is exceeded: those with the lowest trust level first, among them those of the source
+ * that uses the most, and of that source the one idle for longest. A client with many connections therefore evicts its
+ * own, and a prompt client is served before it would be evicted. The running time grows with the number of sources, not
+ * of connections.
+ */
 export class SharedRoom<Key> {
-  /** Room for all connections together. */
+  /** Total budget for all connections. */
   limit: number
   readonly #guests = new Map<Key, Guest>()
-  /** Ordered by the last activity, here and within each group. */
+  /** Groups ordered by last activity. The connections within each group are ordered the same way. */
   readonly #groups = new Map<string, Group<Key>>()
   #taken = 0
 
@@ -43,12 +50,18 @@ export class SharedRoom<Key> {
     this.limit = limit
   }
 
-  /** Admits a connection. Returns those that have to be closed for it, and removes them; never the new one. */
+  /**
+   * Admits a new connection. Removes and returns the connections that the caller must close to stay within the limit;
+   * the new one is never among them.
+   */
   admit(key: Key, guest: Guest): readonly Key[] {
     return this.#put(key, guest, key)
   }
 
-  /** Records activity of a connection. Returns those that have to be closed because of the change, possibly itself. */
+  /**
+   * Records activity on a connection and updates its attributes. Removes and returns the connections that the caller
+   * must close, which may include this one.
+   */
   change(key: Key, change: Partial<Guest>): readonly Key[] {
     const guest = this.#guests.get(key)
     return guest === undefined ? [] : this.#put(key, { ...guest, ...change }, null)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Router solicitations and advertisements (RFC 4861 §4.1, §4.2), from the ICMPv6 header on. The kernel writes and
- * checks the checksum. Offsets in bytes:
+ * Codec for IPv6 router solicitations and advertisements (RFC 4861 §4.1, §4.2), starting at the ICMPv6 header. The
+ * kernel computes and verifies the checksum. Offsets are in bytes:
  *
  *   0    1    2        4         5      6          8           12          16
  *   +----+----+--------+---------+------+----------+-----------+-----------+----------+
@@ -9,26 +9,26 @@
  *   +----+----+--------+---------+------+----------+-----------+-----------+----------+
  *   |133 |code|checksum|reserved                   |options                             solicitation
  *   +----+----+--------+---------------------------+----------
- *   option: type (1: source link-layer address) · its length in units of 8 bytes · value
+ *   option: type (1: source link-layer address) · length in units of 8 bytes · value
  */
 import { formatMac, parseMac } from './bytes.ts'
 import { parseIp } from './ip.ts'
 import { isLinkLocal } from './prefix.ts'
 
-/** `linkLayer` is the sender's MAC address, if the message contains it. */
+/** An IPv6 router solicitation. `linkLayer` is the sender's MAC address, or null if the message omits it. */
 export type RouterSolicitation = Readonly<{ type: 'solicitation'; linkLayer: string | null }>
 export type RouterAdvertisement = Readonly<{
   type: 'advertisement'
-  /** How long hosts may use it as their default router. 0: not at all, but it can still be a BGP peer. */
+  /** Router lifetime in seconds. With 0, the sender is not a default router but can still be a BGP peer. */
   lifetimeS: number
   linkLayer: string | null
 }>
 export type RouterMessage = RouterSolicitation | RouterAdvertisement
 
-/** A message from a socket. `from` is canonical text without an interface. */
+/** An ICMPv6 message received from a socket. `from` is the source address in canonical text form without a zone. */
 export type ReceivedMessage = Readonly<{ bytes: Uint8Array; from: string; hopLimit: number }>
 
-/** Reasons to drop a message, by RFC 4861 §6.1. */
+/** Reasons for dropping an invalid router solicitation or advertisement (RFC 4861 §6.1). */
 export const ROUTER_MALFORMATIONS = ['truncated', 'type', 'code', 'hopLimit', 'source', 'option'] as const
 export type MalformedRouterMessage = Readonly<{ malformed: (typeof ROUTER_MALFORMATIONS)[number] }>
 
@@ -37,10 +37,16 @@ const OPTIONS_AT = { solicitation: 8, advertisement: 16 } as const
 const LIFETIME_AT = 6
 const SOURCE_LINK_LAYER = 1
 const OPTION_UNIT = 8
-/** Routers would decrement it, so a lower value shows that the message is not from this link. */
+/**
+ * Hop limit required of Neighbor Discovery messages. Routers decrement it, so a lower value shows that the sender is
+ * not on this link.
+ */
 export const ROUTER_HOP_LIMIT = 255
 
-/** Parses a message; never throws. */
+/**
+ * Decodes and validates a router solicitation or advertisement (RFC 4861 §6.1). Returns the drop reason for an invalid
+ * message and never throws.
+ */
 export function decodeRouterMessage({
   bytes,
   from,
@@ -57,11 +63,14 @@ export function decodeRouterMessage({
   if (linkLayer === undefined) return { malformed: 'option' }
   if (type === 'advertisement')
     return { type, lifetimeS: 256 * (bytes[LIFETIME_AT] ?? 0) + (bytes[LIFETIME_AT + 1] ?? 0), linkLayer }
-  // §6.1.1: a sender without an address has none to map.
+  // A solicitation from the unspecified address must not carry a link-layer address (RFC 4861 §6.1.1).
   return ip.bits === 0n && linkLayer !== null ? { malformed: 'option' } : { type, linkLayer }
 }
 
-/** Encodes a message, with all parameters for hosts unspecified. Throws if the text is not a MAC address. */
+/**
+ * Encodes a router solicitation or advertisement, leaving all host configuration parameters unspecified. Throws
+ * TypeError if `linkLayer` is not a MAC address.
+ */
 export function encodeRouterMessage(message: RouterMessage): Uint8Array {
   const optionsAt = OPTIONS_AT[message.type]
   const bytes = new Uint8Array(optionsAt + (message.linkLayer === null ? 0 : OPTION_UNIT))
@@ -82,7 +91,10 @@ function typeOf(byte: number | undefined): RouterMessage['type'] | null {
   return byte === TYPES.solicitation ? 'solicitation' : null
 }
 
-/** Returns null if there is none; undefined if an option is truncated or has length 0. */
+/**
+ * Returns the MAC address of the source link-layer address option, null if there is none, or undefined if an option is
+ * truncated or has length 0.
+ */
 function readLinkLayer(options: Uint8Array): string | null | undefined {
   let linkLayer: string | null = null
   for (let at = 0; at < options.length; ) {

@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Discovers routers on our links by their advertisements (RFC 4861 §6), for BGP peers that are identified by an
- * interface instead of an address. On the same interfaces it advertises this node, so that the routers find us.
+ * Discovers routers on local links from their router advertisements (RFC 4861 §6), for unnumbered BGP peers, which are
+ * identified by an interface instead of an address. It also advertises this node on those interfaces so that the
+ * routers can discover it.
  */
 export interface Routers {
-  /** Sets the interfaces to watch. */
+  /** Sets the interfaces on which to discover routers. */
   watch(links: readonly string[]): void
   /**
-   * Returns the link-local addresses of the routers on an interface, in canonical text. Nothing proves that they are
-   * routers: any host on the link can say so, also in the name of another.
+   * Returns the link-local addresses of the routers on an interface, in canonical text form. Router advertisements are
+   * unauthenticated, so any host on the link can send or spoof one.
    */
   neighbours(link: string): readonly string[]
-  /** Calls back whenever a result of `neighbours` changes. Listeners stay until `close`. */
+  /** Registers a listener that is called whenever the discovered routers change. It stays registered until `close`. */
   onChange(listener: () => void): void
   close(): void
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs a promise in the background: every promise is either awaited or passed to this function. A rejection was not
- * handled by any loop, so it is a bug. It is thrown from the event loop with the name, and ends the process.
+ * Runs a promise as a background task; every promise must be either awaited or passed to this function. A rejection is
+ * a bug, because no loop handled it. It is rethrown from the event loop with the task's name and terminates the
+ * process.
  */
 export function supervise(name: string, promise: Promise<unknown>): void {
   promise.catch((thrown: unknown) => {

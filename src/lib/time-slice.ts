@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** Leaves room for the other work of an event loop iteration within the 20 ms by which timers and sockets may be delayed. */
+/**
+ * Length of one time slice in milliseconds. Timers and sockets may be delayed by at most 20 ms, and the other work of
+ * an event loop iteration must fit into that limit too.
+ */
 const TIME_SLICE_MS = 8
 
 /**

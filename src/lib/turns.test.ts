@@ -12,7 +12,7 @@ class From extends Socket {
   }
 }
 
-test('each piece has a turn of the loop to itself', async () => {
+test('FairScheduler runs one task per event loop iteration', async () => {
   const turns = new Turns()
   const seen: string[] = []
   const pieces = ['a', 'b', 'c'].map((piece) => turns.of(new From('10.0.0.1'))(() => seen.push(piece)))
@@ -25,8 +25,8 @@ test('each piece has a turn of the loop to itself', async () => {
 })
 
 /**
- * Runs pieces that take exactly the given time on a fake clock, because a preempted piece would take longer on the real
- * one. `seen` gets their names in the order of their turns.
+ * Creates a scheduler whose tasks take exactly the given time on a fake clock, because preemption would distort real
+ * durations. `seen` records the task names in execution order.
  */
 function worker(t: TestContext) {
   let nowMs = 0
@@ -42,7 +42,7 @@ function worker(t: TestContext) {
   return { seen, ask }
 }
 
-test('sources take turns, however many pieces one of them has', async (t) => {
+test('FairScheduler alternates between sources however many tasks one of them queues', async (t) => {
   const { seen, ask } = worker(t)
   const many = ['a1', 'a2', 'a3', 'a4'].map((name) => ask(name, '10.0.0.1', 5))
   await Promise.all([...many, ask('b1', '10.0.0.2', 5), ask('b2', '10.0.0.2', 5)])
@@ -50,7 +50,7 @@ test('sources take turns, however many pieces one of them has', async (t) => {
   assert.ok(seen.indexOf('b2') < seen.indexOf('a3'), seen.join())
 })
 
-test('who needs much time waits for those who need little, also at a new address', async (t) => {
+test('FairScheduler runs cheap tasks before an expensive source, even one with a new address', async (t) => {
   const { seen, ask } = worker(t)
   const cheap = async () => {
     for (const name of ['cheap 1', 'cheap 2', 'cheap 3']) await ask(name, '10.0.0.1', 0)
@@ -60,19 +60,19 @@ test('who needs much time waits for those who need little, also at a new address
   assert.deepEqual(seen.slice(0, 4), ['expensive 1', 'cheap 1', 'cheap 2', 'cheap 3'])
 })
 
-test('nothing is done for a connection that has closed', async () => {
+test('FairScheduler does not run tasks of a closed connection', async () => {
   const turns = new Turns()
   const from = new From('10.0.0.1')
-  const asked = turns.of(from)(() => assert.fail('somebody works for it'))
+  const asked = turns.of(from)(() => assert.fail('the task must not run'))
   from.destroy()
   await assert.rejects(asked, Fault)
   await assert.rejects(
-    turns.of(from)(() => assert.fail('somebody works for it')),
+    turns.of(from)(() => assert.fail('the task must not run')),
     Fault,
   )
 })
 
-test('what the work throws is thrown, and the next one has its turn', async () => {
+test("FairScheduler propagates a task's error and runs the next task", async () => {
   const turns = new Turns()
   const failing = turns.of(new From('10.0.0.1'))(() => assert.fail('on purpose'))
   const next = turns.of(new From('10.0.0.1'))(() => 'done')

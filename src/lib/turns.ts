@@ -1,32 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Divides the work for the callers of a listener into pieces. Each turn of the event loop runs one piece, so that probes,
- * the Lease and other listeners are served in between. The source whose pieces have taken least time comes first, so an
- * expensive caller does not delay others.
+ * Fair CPU scheduling for the clients of a server. One task runs per event loop iteration, so that health probes, Lease
+ * renewals and other servers are served in between. The source that has used the least time runs first, so an expensive
+ * client cannot starve others.
  */
 import type { Socket } from 'node:net'
 import { Fault } from './fault.ts'
 import { sourceOf } from './room.ts'
 
-/** The connection was closed before its turn. */
+/** Error details of a scheduled task whose connection closed before it could run. */
 export type TurnFault = Readonly<{ code: 'gone' }>
 
-/** Runs a piece of work when its turn comes. Rejects with any error of the work, or with TurnFault. */
+/**
+ * Runs a synchronous task when the fair scheduler selects it. Rejects with the task's error, or with OperationalError
+ * `gone` if the connection closes first.
+ */
 export type Compute = <T>(work: () => T) => Promise<T>
 
-/** With more sources than this, what they have used is forgotten. */
+/** Maximum number of client sources whose CPU time is tracked. Beyond it, the accounting is reset. */
 const MOST_SOURCES = 1000
 
 type Waiting = Readonly<{ source: string; begin(): void }>
 
+/** Shares CPU time fairly between the client addresses of a server, running one task per event loop iteration. */
 export class Turns {
-  /** In the order in which they came. */
+  /** Queued tasks in order of arrival. */
   readonly #waiting = new Set<Waiting>()
-  /** By source: how long its pieces have taken, in milliseconds, since somebody has had to wait. */
+  /** CPU time in milliseconds that each source has used since the queue was last empty. */
   readonly #usedMs = new Map<string, number>()
   #isScheduled = false
 
-  /** Returns the function for the work of one request. */
+  /** Returns a function that schedules tasks on behalf of the client of this socket. */
   of(socket: Socket): Compute {
     const source = sourceOf(socket.remoteAddress ?? '')
     return async (work) => {
@@ -47,7 +51,7 @@ export class Turns {
     const leave = () => reject(gone())
     socket.once('close', leave)
     this.#waiting.add(waiting)
-    // A new source counts like the one that has used least. Otherwise a caller would gain by changing its address.
+    // A new source starts at the lowest recorded usage. Otherwise a client could gain priority by changing its address.
     const least = Math.min(...this.#usedMs.values())
     if (!this.#usedMs.has(source)) this.#usedMs.set(source, Number.isFinite(least) ? least : 0)
     this.#schedule()
@@ -55,7 +59,7 @@ export class Turns {
       await promise
     } finally {
       socket.off('close', leave)
-      // It may hold a long body, and must not stay when the connection has gone.
+      // The task may retain a large request body, so it must not outlive the connection.
       this.#waiting.delete(waiting)
     }
   }

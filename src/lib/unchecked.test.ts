@@ -6,20 +6,20 @@ import { fieldAt, fieldsOf, listAt, textAt } from './unchecked.ts'
 const OBJECT: unknown = JSON.parse('{"a": {"b": "text", "c": ["x"], "d": 7, "e": null}, "__proto__": {"b": "own"}}')
 
 const FIELDS: readonly [string, readonly string[], unknown][] = [
-  ['nothing asked', [], OBJECT],
-  ['a field of a field', ['a', 'b'], 'text'],
-  ['a field that is not there', ['a', 'z'], undefined],
-  ['a path that goes on behind a text', ['a', 'b', 'length'], undefined],
-  ['a path that goes on behind a list', ['a', 'c', '0'], undefined],
-  ['a path that goes on behind null', ['a', 'e', 'x'], undefined],
-  ['a name of Object.prototype that is not its own', ['a', 'toString'], undefined],
-  ['__proto__ as a field of its own', ['__proto__', 'b'], 'own'],
+  ['returns the object itself for an empty path', [], OBJECT],
+  ['returns a nested field', ['a', 'b'], 'text'],
+  ['returns undefined for a missing field', ['a', 'z'], undefined],
+  ['does not descend into a string', ['a', 'b', 'length'], undefined],
+  ['does not descend into an array', ['a', 'c', '0'], undefined],
+  ['does not descend into null', ['a', 'e', 'x'], undefined],
+  ['ignores properties inherited from Object.prototype', ['a', 'toString'], undefined],
+  ['reads __proto__ as an ordinary key', ['__proto__', 'b'], 'own'],
 ]
 for (const [name, path, expected] of FIELDS) {
-  test(`field: ${name}`, () => assert.deepEqual(fieldAt(OBJECT, ...path), expected))
+  test(`getNestedField ${name}`, () => assert.deepEqual(fieldAt(OBJECT, ...path), expected))
 }
 
-test('what is of another type counts as absent', () => {
+test('unstructured accessors treat a value of the wrong type as absent', () => {
   assert.equal(textAt(OBJECT, 'a', 'b'), 'text')
   assert.equal(textAt(OBJECT, 'a', 'd'), '')
   assert.deepEqual(listAt(OBJECT, 'a', 'c'), ['x'])

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Why a node cannot answer ARP or NDP on an interface. The responder finds the reason, and the election reads it. */
+/**
+ * Reasons why a node cannot reply to ARP or NDP on an interface. The responder determines the reason, and the layer 2
+ * election uses it.
+ */
 import type { NeighborProtocol } from './neighbors.ts'
 
-/** The position of a reason is its code in the memberlist metadata, so new reasons go to the end. */
+/** The index of a reason is its wire code in the memberlist metadata, so new reasons must be appended. */
 export const UNUSABLE_REASONS = [
   'missing',
   'excluded',
@@ -23,11 +26,11 @@ export type UnusableInterface = Readonly<{
   protocol: NeighborProtocol
   name: string
   reason: UnusableReason
-  /** For a port: the name of its bridge, bond or VRF; '' if that is not known. */
+  /** For reason `port`, the name of the interface's bridge, bond or VRF, or '' if it is unknown. */
   master: string
-  /** For a port: the interface above it on which the node does answer; '' if there is none. */
+  /** For reason `port`, the upper interface on which the node does reply, or '' if there is none. */
   replacement: string
-  /** The node cannot answer this protocol on any other interface either. */
+  /** Whether the node cannot serve this protocol on any other interface either. */
   isNodeWide: boolean
 }>
 
@@ -44,7 +47,10 @@ const EXPLANATIONS: Readonly<Record<Exclude<UnusableReason, 'port'>, string>> = 
   socketFailed: "has no packet socket, because the speaker could not open one (see the speaker's log)",
 }
 
-/** Returns the reasons as text, each once, such as "eth0 is a port of br0; name br0 in spec.interfaces instead". */
+/**
+ * Formats the distinct reasons why interfaces cannot be used for ARP or NDP, such as "eth0 is a port of br0; name br0
+ * in spec.interfaces instead".
+ */
 export function describeUnusable(interfaces: readonly UnusableInterface[]): string {
   return [...new Set(interfaces.map(describeOne))].join('; ')
 }

@@ -18,7 +18,7 @@ function queueOf(work: (key: string) => Promise<void>, workers = 2) {
   return { queue, pauses }
 }
 
-test('no key is worked on twice at the same time, and a key added meanwhile is worked on again', async () => {
+test('WorkQueue never processes a key concurrently, and reprocesses a key added during its run', async () => {
   let running = 0
   let runs = 0
   const { queue } = queueOf(async () => {
@@ -32,7 +32,7 @@ test('no key is worked on twice at the same time, and a key added meanwhile is w
   assert.equal(runs, 2)
 })
 
-test('at most `workers` keys at once', async () => {
+test('WorkQueue processes at most `workers` keys concurrently', async () => {
   let running = 0
   let most = 0
   const { queue } = queueOf(async () => {
@@ -45,7 +45,7 @@ test('at most `workers` keys at once', async () => {
   assert.equal(most, 3)
 })
 
-test('a fault brings the key back after a doubling pause; success resets it', async () => {
+test('WorkQueue retries a failed key with exponential backoff and resets the backoff on success', async () => {
   let left = 4
   const { queue, pauses } = queueOf(async () => {
     if (--left > 0) throw new Fault({ code: 'busy' }, 'busy')
@@ -59,7 +59,7 @@ test('a fault brings the key back after a doubling pause; success resets it', as
   assert.equal(pauses[3], 7.5)
 })
 
-test('a pause never exceeds 30 s', async () => {
+test('WorkQueue caps the backoff at 30 s before jitter', async () => {
   let left = 20
   const { queue, pauses } = queueOf(async () => {
     if (--left > 0) throw new Fault({ code: 'busy' }, 'busy')
@@ -69,7 +69,7 @@ test('a pause never exceeds 30 s', async () => {
   assert.equal(Math.max(...pauses), 22_500)
 })
 
-test('a key that is added during its pause and fails again has one retry, not two', async () => {
+test('WorkQueue keeps a single retry timer for a key that is re-added during its backoff and fails again', async () => {
   const timers = new Set<object>()
   const queue = new WorkQueue({
     name: 'test',
@@ -93,7 +93,7 @@ test('a key that is added during its pause and fails again has one retry, not tw
   }
 })
 
-test('WorkQueue serves namespaces round-robin, and an expedited key first', async () => {
+test('WorkQueue serves namespaces round-robin and an expedited key first', async () => {
   const order: string[] = []
   const { queue } = queueOf(async (key) => void order.push(key), 1)
   for (const key of ['a/1', 'a/2', 'a/3', 'a/4', 'a/5', 'b/1', 'b/2']) queue.add(key)

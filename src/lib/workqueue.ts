@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A queue of keys to work on. Each key has one worker at a time. A key that is added during its work is processed
- * again. After a Fault, a key is retried after a growing pause with jitter. Tenants are served round-robin (fair-share.ts), so
- * the backlog of one namespace does not delay another. For that to hold, `work` must not loop while its key keeps changing.
+ * Rate-limited work queue, as in client-go. Each key is processed by one worker at a time, and a key that is added
+ * while it is being processed is processed again. After an OperationalError, a key is retried with exponential backoff
+ * and jitter.
+ *
+ * Tenants are served round-robin (see fair-share.ts), so that one namespace's backlog does not delay another. For that
+ * to hold, `work` must not loop while its key keeps changing.
  */
 
 import { applyJitter, computeBackoffMs } from './backoff.ts'
@@ -11,32 +14,40 @@ import { FairQueue, getTenant } from './fair-share.ts'
 import { Fault } from './fault.ts'
 import { supervise } from './supervise.ts'
 
-/** First pause after a fault; doubles with each further one. Most faults are conflicts or a busy disk. */
+/**
+ * Backoff after the first failure; it doubles with each further one. Most failures are write conflicts or a busy disk.
+ */
 const FIRST_PAUSE_MS = 10
-/** Longest pause: long enough to protect an overloaded API server, short enough that nobody restarts us by hand. */
+/**
+ * Upper limit of the retry backoff: long enough to protect an overloaded API server, and short enough that operators do
+ * not resort to a restart.
+ */
 const LONGEST_PAUSE_MS = 30_000
 
 export type WorkQueueOptions = Readonly<{
   name: string
-  /** Number of keys that are processed at the same time. */
+  /** Maximum number of keys that are processed concurrently. */
   workers: number
   work(key: string): Promise<void>
   onFault(key: string, fault: Error, retryMs: number): void
   clock: Clock
-  /** Returns 0 ≤ x < 1, for jitter. */
+  /** Returns a random number in [0, 1), used for jitter. */
   random(): number
 }>
 
+/** Processes keys with a bounded number of workers, with deduplication, per-tenant fairness and retry backoff. */
 export class WorkQueue {
   readonly #options: WorkQueueOptions
   readonly #ready = new FairQueue<string>()
-  /** Keys that go before all others. */
+  /** Keys that are processed before all others. */
   readonly #expedited = new Set<string>()
   readonly #busy = new Set<string>()
-  /** Busy keys that were added again, and whether they were expedited. */
+  /** Keys that were added again while being processed, mapped to whether they were expedited. */
   readonly #requeued = new Map<string, boolean>()
   readonly #faults = new Map<string, number>()
-  /** Until a key is tried again. There is one for each, also if the key is added meanwhile and fails again. */
+  /**
+   * Backoff timers of failed keys. Each key has at most one, even if it is added again and fails again in the meantime.
+   */
   readonly #pauses = new Map<string, Timer>()
   #closed = false
   #waiting: (() => void)[] = []
@@ -51,24 +62,27 @@ export class WorkQueue {
     this.#fill()
   }
 
-  /** Moves a queued key to the front, because the work of another tenant depends on it. Other keys are ignored. */
+  /**
+   * Moves a queued key to the front, for when another tenant's work depends on it. Keys that are not queued are
+   * ignored.
+   */
   expedite(key: string): void {
     if (this.#requeued.has(key)) this.#requeued.set(key, true)
     else if (this.#ready.delete(getTenant(key), key)) this.#expedited.add(key)
   }
 
-  /** Returns the number of queued keys that have the same tenant as this one. */
+  /** Returns the number of queued keys that belong to the same tenant as `key`. */
   countQueued(key: string): number {
     return this.#ready.count(getTenant(key))
   }
 
-  /** Resolves when all keys added so far were processed without a fault. */
+  /** Resolves when all keys added so far have been processed successfully. */
   idle(): Promise<void> {
     if (this.#isIdle()) return Promise.resolve()
     return new Promise((resolve) => this.#waiting.push(resolve))
   }
 
-  /** Starts no more work; running work is finished. */
+  /** Stops starting new work. Work in progress runs to completion. */
   close(): void {
     this.#closed = true
   }

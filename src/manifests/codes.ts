@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Problems with a file, or with an object in it, that do not concern its meaning. docs/errors.md explains each one. */
+/**
+ * Codes for syntactic and structural problems in a manifest file, as opposed to semantic configuration errors.
+ * docs/errors.md documents each one.
+ */
 import type { Diagnostic } from '../lib/diagnostic.ts'
 export const MANIFEST_CODES = [
   'duplicateKey',
@@ -22,5 +25,5 @@ export const MANIFEST_CODES = [
 
 export type ManifestCode = (typeof MANIFEST_CODES)[number]
 
-/** A Problem without its file; `offset` counts characters from the start of the text in which it was found. */
+/** An error or warning in a manifest's text, not yet tied to a file. `offset` is the character offset in that text. */
 export type TextFlaw = Diagnostic<ManifestCode> & Readonly<{ severity: 'error' | 'warning'; offset: number }>

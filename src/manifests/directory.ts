@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A directory of manifests as object source and sink, for a controller and speakers without Kubernetes.
+ * Object source and sink backed by a directory of manifests, for running the controller and speakers without
+ * Kubernetes.
  *
- * It reads `*.yaml`, `*.yml` and `*.json` below the directory. The controller writes to `.status` in it
- * (status-files.ts), and this is merged into the Services for every reader of the directory. At each sign of a change
- * all manifests, or all statuses, are listed again, and changed files are read again.
+ * It reads `*.yaml`, `*.yml` and `*.json` files recursively. The controller writes statuses to the `.status`
+ * subdirectory (see status-files.ts), and every reader merges them into the Services. On each change notification, all
+ * manifests or all statuses are listed again and the changed files are reloaded.
  */
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
@@ -35,28 +36,31 @@ import { DirectoryWatches } from './watches.ts'
 import { overlay, type Written, WrittenStatuses } from './written-statuses.ts'
 
 export type DirectoryOptions = Readonly<{
-  /** Where metallb.io objects have to be, and where those without a namespace are. */
+  /** MetalLB's namespace. metallb.io objects must be in it, and default to it. */
   namespace: string
   log: Log
-  /** Only the controller writes, and only one controller may. */
+  /** Role of this process. Only the controller writes, and only one controller may use a directory. */
   role: 'controller' | 'speaker'
   clock?: Clock
 }>
 
 /**
- * Files are read when nothing has changed for this long. The writes of an editor or a copy come within a millisecond or
- * two, and a half-written file would be reported as broken.
+ * Debounce delay before changed manifests are read. The writes of an editor or a copy arrive within a millisecond or
+ * two, and a half-written file would be reported as invalid.
  */
 const SETTLE_MS = 25
-/** Files are read at the latest this long after the first change, however busy the directory is. */
+/** Maximum delay between the first change and reading the manifests, however often the directory keeps changing. */
 const SETTLE_AT_MOST_MS = 250
 
-/** Opens a directory. Nothing is read or written before `start`, which throws a Fault if the directory is unusable. */
+/**
+ * Creates an object store backed by a manifest directory. Nothing is read or written before `start`, which throws
+ * OperationalError if the directory is unusable.
+ */
 export function openDirectory(dir: string, options: DirectoryOptions): ObjectSource & ObjectSink {
   return new Directory(dir, options)
 }
 
-/** An object as the listener knows it, and the two parts that it was made of. */
+/** An object as last delivered to the listener, with the manifest and written status that it was merged from. */
 type Delivered = Readonly<{ object: KubeObject; manifest: KubeObject; written: Written | undefined }>
 
 class Directory implements ObjectSource, ObjectSink {
@@ -65,7 +69,10 @@ class Directory implements ObjectSource, ObjectSink {
   readonly #clock: Clock
   readonly #loop = new Loop(() => this.#work())
   readonly #watches = new DirectoryWatches(() => this.#settle())
-  /** The controller writes whole files, so they are read at once: what it took from a Service must not be announced. */
+  /**
+   * Status changes are not debounced. The controller writes whole files, and an address that it removed from a Service
+   * must stop being announced promptly.
+   */
   readonly #statusWatches = new DirectoryWatches(() => this.#loop.poke())
   readonly #manifests: ManifestFiles
   readonly #files: StatusFiles
@@ -76,7 +83,7 @@ class Directory implements ObjectSource, ObjectSink {
   #problems: readonly Problem[] = []
   #isFirst = true
   #isSwept = false
-  /** The manifests have changed, and are to be read. */
+  /** Whether the manifests have changed and the debounce delay has elapsed. */
   #isSettled = false
   #settling: { timer: Timer; sinceMs: number } | null = null
 
@@ -113,7 +120,7 @@ class Directory implements ObjectSource, ObjectSink {
     return this.#manifests.objects.locate(problem)
   }
 
-  /** Writing still works afterwards, for results that are under way. */
+  /** Stops watching the directory. Writes still work afterwards, so that in-flight results are not lost. */
   stop(): Promise<void> {
     this.#settling?.timer.cancel()
     this.#watches.close()
@@ -128,7 +135,7 @@ class Directory implements ObjectSource, ObjectSink {
     const key = keyOf(kind, namespace, name)
     const manifest = this.#delivered.get(key)?.manifest
     const isWritten = this.#statuses.write(write, manifest)
-    // The listener knows what it has written itself.
+    // No event is emitted, because the listener made this write itself.
     if (manifest) this.#deliver(key, manifest)
     return { type: isWritten ? 'written' : 'gone' }
   }
@@ -173,13 +180,16 @@ class Directory implements ObjectSource, ObjectSink {
     try {
       this.#watches.add(dirname(root), basename(root))
     } catch {
-      // This only matters if the directory is replaced as a whole.
+      // The parent directory's watch is needed only to notice that the whole directory was replaced.
     }
     yield* this.#manifests.refresh()
     this.#watches.sweep()
   }
 
-  /** Compares the objects with those that the listener knows. Yields where it may be interrupted. */
+  /**
+   * Returns the events that bring the listener up to date with the current objects. Yields at points where it may be
+   * interrupted.
+   */
   *#changes(): Generator<void, ObjectEvent[]> {
     const notes = this.#statuses.listNotes().map((object) => ({ key: keyOfObject(object), object }))
     const entries = [...this.#manifests.objects.entries, ...notes]
@@ -189,7 +199,7 @@ class Directory implements ObjectSource, ObjectSink {
       if (!keys.has(key) && this.#delivered.delete(key)) events.push({ type: 'deleted', object })
     }
     for (const { key, object } of entries) {
-      // An invalid object keeps its last valid version.
+      // An object that became invalid keeps its last valid version.
       const manifest = object ?? this.#delivered.get(key)?.manifest
       const changed = manifest && this.#deliver(key, manifest)
       if (changed) events.push({ type: 'applied', object: changed })
@@ -198,7 +208,10 @@ class Directory implements ObjectSource, ObjectSink {
     return events
   }
 
-  /** Remembers an object as the listener knows it from now on. Null: it is the same as before. */
+  /**
+   * Merges a manifest with its written status and records the result as delivered. Returns it, or null if it is
+   * unchanged.
+   */
   #deliver(key: string, manifest: KubeObject): KubeObject | null {
     const before = this.#delivered.get(key)
     const written = this.#statuses.of(manifest)
@@ -227,7 +240,10 @@ class Directory implements ObjectSource, ObjectSink {
     return [...faults, ...this.#manifests.objects.problems, ...this.#statuses.problems()]
   }
 
-  /** Unreadable files may have objects that seem to be gone, so leftovers are removed only if all are readable. */
+  /**
+   * Removes the status files of deleted objects. Leftovers from earlier runs are swept only once all manifests are
+   * readable, because an unreadable file may still define the objects.
+   */
   #tidy(events: readonly ObjectEvent[]): void {
     try {
       for (const { type, object } of events) if (type === 'deleted') this.#statuses.forget(object)
@@ -257,13 +273,13 @@ function requireDirectory(dir: string): void {
 const LOCK = /^controller\.(\d+)\.(\d+)\.([\da-f]+)\.lock$/
 
 /**
- * Keeps a second controller from writing to the same directory.
+ * Acquires the lock that prevents a second controller from writing to the same directory. Throws OperationalError if
+ * another process holds it or `dir` is not writable.
  *
- * Each controller creates a file that is named after its process, and only then looks for those of others. If two start
- * together, at least one sees the other, so never do both go on. The name identifies the process and its start time, so
- * the file of a dead process can be removed without ever hitting that of a live one. There is no release: a lock ends
- * with its process, after the last write. It only works between processes of one machine.
- * Throws a Fault if another process holds the lock, or if `dir` is not writable.
+ * Each controller creates a file named after its process and only then checks for other lock files. If two start
+ * together, at least one sees the other, so they never both proceed. The name contains the PID and start time, so a
+ * dead process's file can be removed without affecting a live one. The lock is never released; it ends with the
+ * process, after the last write. It works only between processes on one machine.
  */
 function lock(dir: string): void {
   const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').slice(0, 8)
@@ -288,11 +304,14 @@ function locked(dir: string, pid: number): Fault<DirectoryFault> {
   )
 }
 
-/** The start time of a process, in clock ticks since boot (proc(5), field 22); null: there is no such process. */
+/**
+ * Returns the start time of a process in clock ticks since boot (proc(5), field 22), or null if the process does not
+ * exist.
+ */
 function startOf(pid: number): string | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    // Field 2 is the command's name in parentheses. It may contain spaces and parentheses itself.
+    // Field 2 is the command name in parentheses, and may itself contain spaces and parentheses.
     return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? null
   } catch {
     return null

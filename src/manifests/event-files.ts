@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Stores events as files. They are aggregated as in Kubernetes: the same reason and message about the same object is
- * one event with a counter. The newest MAX_EVENTS are kept, in `.status/events/<namespace>.<name>.<hash>.json`.
+ * Stores Events as files in `.status/events/<namespace>.<name>.<hash>.json`, keeping the newest MAX_EVENT_FILES. As in
+ * Kubernetes, repetitions of the same reason and message for one object are aggregated into one Event with a count.
  */
 import { hash } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
@@ -10,19 +10,23 @@ import type { EventWrite } from '../lib/object.ts'
 import { fieldsOf } from '../lib/unchecked.ts'
 import { fileNameOf, type StatusFiles } from './status-files.ts'
 
-/** Kubernetes drops events after an hour. A limit by number keeps both the disk usage and a listing small. */
+/**
+ * Maximum number of Event files. Kubernetes expires Events after an hour; a limit by count bounds both disk usage and
+ * listing time.
+ */
 export const MAX_EVENTS = 1000
 
+/** Writes aggregated Kubernetes Events as JSON files, for running without an API server. */
 export class EventFiles {
   readonly #files: StatusFiles
-  /** The paths, the one that was written longest ago first; null: not yet listed. */
+  /** Paths of the Event files, least recently written first, or null if they have not been listed yet. */
   #paths: Set<string> | null = null
 
   constructor(files: StatusFiles) {
     this.#files = files
   }
 
-  /** `now`: RFC 3339. Throws a Fault if the write failed. */
+  /** Records an Event at the RFC 3339 time `now`. Throws OperationalError if the write fails. */
   write({ object, type, reason, message }: EventWrite, now: string): void {
     const { kind, namespace, name } = object
     const identity = JSON.stringify([kind, namespace, name, type, reason, message])
@@ -48,7 +52,7 @@ export class EventFiles {
     try {
       return fieldsOf(JSON.parse(readFileSync(join(this.#files.root, path), 'utf8')))
     } catch {
-      // There was no such event, or its file is damaged.
+      // The Event does not exist yet, or its file is corrupt.
       return {}
     }
   }

@@ -22,13 +22,13 @@ const WORDS: Readonly<Record<string, string>> = {
   ENOENT: 'it does not exist',
 }
 
-/** Why a system call failed, for people. */
+/** Returns a human-readable description of a failed file system call. */
 export function whyOf(thrown: unknown): string {
   const code = errnoOf(thrown)
   return WORDS[code] ?? (code === '' ? reasonOf(thrown) : code)
 }
 
-/** Changes something at a path. Throws a Fault if that fails. */
+/** Runs a file system write for `path`, and converts any failure into OperationalError `cannotWrite`. */
 export function attemptWrite(path: string, action: (path: string) => void): void {
   try {
     action(path)
@@ -37,7 +37,10 @@ export function attemptWrite(path: string, action: (path: string) => void): void
   }
 }
 
-/** inotify reports its limit as ENOSPC, which looks like a full disk. */
+/**
+ * Creates the error for a failed directory watch. It names the inotify limit, because inotify reports it as ENOSPC,
+ * which suggests a full disk.
+ */
 export function cannotWatch(path: string, cause: unknown): Fault<DirectoryFault> {
   const limit = ['ENOSPC', 'EMFILE'].includes(errnoOf(cause))
   const why = limit ? 'the limit of watches is reached; raise fs.inotify.max_user_watches' : whyOf(cause)

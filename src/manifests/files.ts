@@ -1,14 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds and reads the manifests below a directory, for the daemons and for the command line. */
+/** Finds and reads the manifest files in a directory tree, for the daemons and the CLI. */
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { errnoOf } from '../lib/fault.ts'
 import type { ManifestCode } from './codes.ts'
 import { whyOf } from './faults.ts'
 
-/** Larger files are refused unread: 10,000 Services take 5 MB, so a manifest of this size is a mistake. */
+/**
+ * Maximum size of a manifest file; larger files are rejected without being read. 10,000 Services need 5 MB, so a file
+ * of this size is a mistake.
+ */
 export const MAX_FILE_BYTES = 32 * 1024 * 1024
-/** Manifests and directories. Links may lead to the whole file system, or in millions of ways to the same files. */
+/**
+ * Maximum number of manifests and directories to visit. Symbolic links can lead to the whole file system, or to the
+ * same files by millions of paths.
+ */
 const MOST_PATHS = 50_000
 
 export type FileReading =
@@ -17,7 +23,10 @@ export type FileReading =
   | Readonly<{ type: 'gone' }>
   | Readonly<{ type: 'refused'; id: string; code: ManifestCode; message: string }>
 
-/** Reads a file, unless it still has `knownId`. The ID changes with the content and with the file. Never throws. */
+/**
+ * Reads a file unless its ID still equals `knownId`. The ID changes when the file is modified or replaced. Never
+ * throws.
+ */
 export function readFile(path: string, knownId?: string): FileReading {
   try {
     const stat = statSync(path, { bigint: true })
@@ -37,16 +46,19 @@ export function readFile(path: string, knownId?: string): FileReading {
   }
 }
 
-/** `enter` is called before a directory is listed, `fail` for each path below it that cannot be read. */
+/**
+ * Callbacks for a directory walk. `enter` is called before a directory is listed, and `fail` for each path within it
+ * that cannot be read.
+ */
 type Visitor = Readonly<{
   enter?(dir: string): void
   fail(path: string, thrown: unknown): void
 }>
 
 /**
- * Yields the paths of all manifests below a directory: YAML or JSON by their names, and not hidden (editors keep their
- * copies in hidden files). A link to a directory is followed unless it leads back to a parent. Throws if the directory
- * itself cannot be read, or has too much below it.
+ * Yields the paths of all YAML and JSON files in a directory tree, except hidden ones, which editors use for backup
+ * copies. Symbolic links to directories are followed unless they lead back to an ancestor. Throws if the root cannot be
+ * read or the tree has more than MAX_VISITED_PATHS entries.
  */
 export function* manifestsBelow(dir: string, visitor: Visitor, above = '', seen = { paths: 0 }): Generator<string> {
   const { dev, ino } = statSync(dir)
@@ -69,7 +81,7 @@ export function* manifestsBelow(dir: string, visitor: Visitor, above = '', seen 
   }
 }
 
-/** Compares paths bytewise, like `LC_ALL=C sort` and `find | sort`. JavaScript's own order is by UTF-16 units. */
+/** Compares paths bytewise, like `LC_ALL=C sort`. JavaScript's default string order is by UTF-16 code units instead. */
 export function comparePaths(a: string, b: string): number {
   return a === b ? 0 : Buffer.compare(Buffer.from(a), Buffer.from(b))
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the objects in a value from a file: opens lists, checks shape and structure, and sets defaults. */
+/**
+ * Extracts the Kubernetes objects from a parsed YAML or JSON document: flattens Lists, validates type metadata and
+ * schema, and applies defaults.
+ */
 import { type KubeObject, keyOf, refOf } from '../lib/object.ts'
 import { generalProblem, type ObjectRef, type Problem } from '../lib/problem.ts'
 import { isRecord } from '../lib/unchecked.ts'
@@ -11,27 +14,33 @@ import { unknownProblems } from './schema-problems.ts'
 import { type Shaped, toObject } from './shape.ts'
 import { conform, type FieldPath, type Structural, type UnknownField } from './structural.ts'
 
-/** `object` null: the object is unusable; `rest` has what is known of it (schema.ts). */
+/**
+ * A Kubernetes object extracted from a manifest. If it is invalid, `object` is null and `rest` holds its valid parts
+ * (see schema.ts).
+ */
 export type Find = Readonly<{ key: string; ref: ObjectRef; object: KubeObject | null; rest?: KubeObject }>
 
 /**
- * `broken`: the object has no readable name, so it is unknown which one is missing. `foreign`: `apps/v1 Deployment` for
- * an object of a kind that is not wanted, which is not checked.
+ * Result of extracting one item. `broken` means that the item has no readable name, so it is unknown which object is
+ * missing. `foreign` names the kind, such as `apps/v1 Deployment`, of an irrelevant object, which is not validated.
  */
 type Inspection = Readonly<{ find?: Find; problems?: readonly Problem[]; foreign?: string; broken?: true }>
 
 /**
- * `namespace`: where metallb.io objects have to be, and where those without a namespace are. `reads`: whether a kind is
- * wanted; without it all are.
+ * Options for extracting objects from manifests. `namespace` is MetalLB's namespace, which metallb.io objects must be
+ * in and default to. `isRelevantKind` selects the kinds to extract; by default, all are.
  */
 export type InspectOptions = Readonly<{
   namespace: string
   reads?: (apiVersion: string, kind: string) => boolean
-  /** Files may contain anything. Values that are not meant for us are counted but not checked (mixed.ts). */
+  /**
+   * Whether files may contain arbitrary YAML. Documents unrelated to MetalLB are then counted but not validated (see
+   * foreign-documents.ts).
+   */
   isMixed?: boolean
 }>
 
-/** Yields for each object in a value where it is, and what was found. Never throws. */
+/** Yields the extraction result and path of each Kubernetes object in a parsed document. Never throws. */
 export function* inspect(value: unknown, options: InspectOptions): Generator<Inspection & { path: FieldPath }> {
   for (const { item, path } of flatten(value)) yield { ...lookAt(item, options), path }
 }
@@ -70,7 +79,7 @@ function foreignTo(item: unknown, reads: NonNullable<InspectOptions['reads']>): 
 
 type Items = Readonly<Record<string, unknown>> & Readonly<{ kind: string; items: readonly unknown[] }>
 
-/** `kind: List`, and the API's answers to list requests (ServiceList, …). */
+/** Reports whether a value is a `kind: List` or a typed list response such as ServiceList. */
 function isList(value: unknown): value is Items {
   return (
     isRecord(value) &&
@@ -80,7 +89,10 @@ function isList(value: unknown): value is Items {
   )
 }
 
-/** Items of the API's lists may lack apiVersion and kind. Like kubectl, this does not open a List in a List. */
+/**
+ * Yields the items of a List, or the value itself. Items of a typed list inherit its apiVersion and kind. As in
+ * kubectl, nested Lists are not flattened.
+ */
 function* flatten(value: unknown): Generator<{ item: unknown; path: FieldPath }> {
   if (!isList(value)) {
     yield { item: value, path: [] }
@@ -99,7 +111,7 @@ const LIST_IN_LIST: Inspection = {
   problems: [{ ...generalProblem('error', 'notAnObject', NESTED), field: 'kind' }],
 }
 
-/** Unknown fields of a Service that wants an address, such as `annotations` beside metadata. */
+/** Reports unknown fields of a LoadBalancer Service, such as `annotations` outside of metadata. */
 function strangeFields(item: unknown, ref: ObjectRef): readonly Problem[] {
   if (!isRecord(item) || ref.kind !== 'Service' || !isRecord(item['spec']) || item['spec']['type'] !== 'LoadBalancer')
     return []
@@ -108,7 +120,7 @@ function strangeFields(item: unknown, ref: ObjectRef): readonly Problem[] {
   return unknownProblems(unknown, ref, () => undefined)
 }
 
-/** A map with these fields. Only those in `checked` may not contain anything. */
+/** Builds an object schema from space-separated field names. Only the fields in `checked` have a nested schema. */
 function mapOf(names: string, checked: Structural['properties'] = {}): Structural {
   const fields = names.split(' ').map((name) => [name, { type: 'string' }] as const)
   return { type: 'object', properties: { ...Object.fromEntries(fields), ...checked } }

@@ -1,35 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 import { CRD_SCHEMAS } from './crd-schemas.generated.ts'
 
-/** The API group of `apiVersion`; '' is the core group. */
+/** Returns the API group of an `apiVersion`, or '' for the core group. */
 export function groupOf(apiVersion: string): string {
   const slash = apiVersion.indexOf('/')
   return slash < 0 ? '' : apiVersion.slice(0, slash)
 }
 
-/** Whether objects of this kind have no namespace. Of the kinds that we read, these are two. */
+/**
+ * Reports whether a kind is cluster-scoped. Among the kinds that MetalLB reads from manifests, only Node and Namespace
+ * are.
+ */
 export function isClusterScoped(apiVersion: string, kind: string): boolean {
   return apiVersion === 'v1' && (kind === 'Node' || kind === 'Namespace')
 }
 
-/** Whether this apiVersion belongs to one of our API groups, in any version. */
+/** Reports whether an `apiVersion` belongs to any API group for which this project defines CRDs. */
 export function isOurs(apiVersion: string): boolean {
   return Object.hasOwn(CRD_SCHEMAS, groupOf(apiVersion))
 }
 
-/** Whether it belongs to metallb.io, whose objects only count in the namespace of the installation. */
+/**
+ * Reports whether an `apiVersion` is in the metallb.io group itself, whose objects take effect only in MetalLB's
+ * namespace.
+ */
 export function isMetallb(apiVersion: string): boolean {
   return groupOf(apiVersion) === 'metallb.io'
 }
 
 const CORE_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace', 'Service', 'Secret', 'ConfigMap'])
 
-/** It tells MetalLB's operator to install MetalLB. The kind is in our group, but does not concern us. */
+/** Kind of the MetalLB Operator's installation resource. It is in the metallb.io group but is ignored here. */
 const OPERATOR_KIND = 'MetalLB'
 
 /**
- * Whether objects of this kind matter here. Others are not checked: their flaws do not concern us, and a Service of
- * another group (Knative has one) is not the Service with the same name.
+ * Reports whether MetalLB reads objects of this apiVersion and kind. Other objects are not validated, and a Service of
+ * another API group (such as Knative's) is not confused with a core Service of the same name.
  */
 export function reads(apiVersion: string, kind: string): boolean {
   if (isMetallb(apiVersion)) return kind !== OPERATOR_KIND

@@ -11,7 +11,8 @@ const FIELDS: readonly (readonly [string, (string | number)[]])[] = [
   ['metadata.labels["say \\"x\\""]', ['metadata', 'labels', 'say "x"']],
   ['metadata.annotations[metallb.io/pool]', ['metadata', 'annotations', 'metallb.io/pool']],
 ]
-for (const [field, path] of FIELDS) test(`the field ${field}`, () => assert.deepEqual(parseField(field), path))
+for (const [field, path] of FIELDS)
+  test(`parseFieldPath parses '${field}'`, () => assert.deepEqual(parseField(field), path))
 
 const YAML = `metadata:
   annotations:
@@ -25,20 +26,20 @@ spec:
 const JSON_TEXT = '{\n\t"spec": {\n\t\t"addresses": ["192.0.2.0/24",\n\t\t\t"198.51.100.0/24"]\n\t}\n}'
 
 const PLACES: readonly (readonly [string, text: string, field: string, at: string])[] = [
-  ['a field', YAML, 'spec', 'spec:'],
-  ['an entry of a list', YAML, 'spec.addresses[1]', '198.51'],
-  ['an entry that is not there: the list', YAML, 'spec.addresses[2]', 'addresses:'],
-  ['a field that is not there: its parent', YAML, 'spec.autoAssign', 'spec:'],
-  ['a part of a field without value: the field', YAML, 'spec.empty.x', 'empty:'],
-  ['a key with points, in brackets', YAML, 'metadata.annotations["metallb.io/pool"]', 'metallb.io/pool'],
-  ['a key with points, without brackets', YAML, 'metadata.annotations.metallb.io/pool', 'metallb.io/pool'],
-  ['the document itself', YAML, '', 'metadata:'],
+  ['a top-level field', YAML, 'spec', 'spec:'],
+  ['a list entry', YAML, 'spec.addresses[1]', '198.51'],
+  ['a missing list entry at its list', YAML, 'spec.addresses[2]', 'addresses:'],
+  ['a missing field at its parent', YAML, 'spec.autoAssign', 'spec:'],
+  ['a child of an empty field at that field', YAML, 'spec.empty.x', 'empty:'],
+  ['a dotted key in brackets', YAML, 'metadata.annotations["metallb.io/pool"]', 'metallb.io/pool'],
+  ['a dotted key without brackets', YAML, 'metadata.annotations.metallb.io/pool', 'metallb.io/pool'],
+  ['the document root', YAML, '', 'metadata:'],
   ['JSON', JSON_TEXT, 'spec.addresses[1]', '"198.51'],
-  ['JSON without that field', JSON_TEXT, 'spec.x', '"spec"'],
-  ['a field of a document that is too large: the first line', `\n- 1\n${'- {}\n'.repeat(100_000)}`, '[5]', '- 1'],
+  ['a missing JSON field at its parent', JSON_TEXT, 'spec.x', '"spec"'],
+  ['a field of an oversized document at the first line', `\n- 1\n${'- {}\n'.repeat(100_000)}`, '[5]', '- 1'],
 ]
 for (const [name, document, field, at] of PLACES) {
-  test(`where ${name} stands`, () => {
+  test(`ManifestText locates ${name}`, () => {
     const before = 'first: 1\n---\n'
     const text = new ManifestText(before + document)
     const place = { start: before.length, end: text.text.length, path: [] }
@@ -46,7 +47,7 @@ for (const [name, document, field, at] of PLACES) {
   })
 }
 
-test('lines and columns count from 1', () => {
+test('ManifestText reports 1-based lines and columns', () => {
   const text = new ManifestText('ab\n\ncd')
   assert.deepEqual(
     [0, 1, 2, 3, 4, 5, 6].map((offset) => Object.values(text.position(offset))),

@@ -1,31 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds lines and columns in the text of a file. Positions of fields are not stored while reading: the document is read
- * again when a problem is to be shown. JSON is read as YAML here, of which it is a subset.
+ * Maps fields of a manifest to lines and columns. Positions are not stored during parsing; the document is parsed again
+ * when a problem needs one. JSON is parsed as YAML, of which it is a subset.
  */
 import { isMap, isScalar, isSeq, Lexer, type ParsedNode } from 'yaml'
 import type { FieldPath } from './structural.ts'
 import { readYaml } from './yaml.ts'
 import { offsetOf } from './yaml-value.ts'
 
-/** `line` and `column` count from 1. */
+/** A position in a text file. `line` and `column` are 1-based. */
 export type Position = Readonly<{ line: number; column: number }>
 
-/** The place of an object: its document is between the characters `start` and `end`, and has the object at `path`. */
+/**
+ * Location of an object in a manifest file: its document spans the character offsets `start` to `end`, and the object
+ * is at `path` within it.
+ */
 export type ManifestPlace = Readonly<{ start: number; end: number; path: FieldPath }>
 
-/** The text of one file. */
+/** The text of one manifest file, with lookups from offsets and field paths to lines and columns. */
 export class ManifestText {
   readonly text: string
   #lineStarts: readonly number[] | null = null
-  /** The document that was read last. It is only kept for this turn of the event loop, because it takes much memory. */
+  /**
+   * The most recently parsed document. It is cached only until the next event loop iteration, because it uses a lot of
+   * memory.
+   */
   #last: Readonly<{ start: number; contents: ParsedNode | null }> | null = null
 
   constructor(text: string) {
     this.text = text
   }
 
-  /** The position of a character. */
+  /** Returns the line and column of a character offset. */
   position(offset: number): Position {
     this.#lineStarts ??= lineStarts(this.text)
     let [low, high] = [0, this.#lineStarts.length]
@@ -37,14 +43,14 @@ export class ManifestText {
     return { line: low + 1, column: offset - (this.#lineStarts[low] ?? 0) + 1 }
   }
 
-  /** A line, counted from 1, without its line break; undefined: there is no such line. */
+  /** Returns the line with the given 1-based number without its line break, or undefined if there is none. */
   line(number: number): string | undefined {
     this.#lineStarts ??= lineStarts(this.text)
     const start = this.#lineStarts[number - 1]
     return start === undefined ? undefined : this.text.slice(start, this.#lineStarts[number]).replace(/\r?\n$/, '')
   }
 
-  /** The position of a field of the object at `place`, or of its nearest parent that exists there. */
+  /** Returns the position of a field of an object in this file, or of its nearest existing parent. */
   at({ start, end, path }: ManifestPlace, field: string): Position {
     const document = this.text.slice(start, end)
     if (this.#last?.start !== start) this.remember(start, isWorthReading(document) ? readYaml(document).contents : null)
@@ -53,19 +59,19 @@ export class ManifestText {
     return this.position(start + offset)
   }
 
-  /** Remembers the contents of a document that was just read, because problems in it may follow. */
+  /** Caches the syntax tree of a document that was just parsed, because its problems may be located next. */
   remember(start: number, contents: ParsedNode | null): void {
     if (!this.#last) setImmediate(() => (this.#last = null))
     this.#last = { start, contents }
   }
 }
 
-/** Characters of a document that is read in no time, whatever it says. */
+/** Length below which a document is always cheap to parse, whatever its content. */
 const SHORT = 1000
 
 /**
- * Whether a document is worth reading again: people write it, and reading it takes half a second at most. If not, its
- * problems get the first line. Counting tokens takes a fifth of the time of reading them.
+ * Reports whether a document looks hand-written and can be parsed again within half a second. If not, its problems
+ * point to its first line. Counting the tokens takes a fifth of the time of parsing them.
  */
 function isWorthReading(document: string): boolean {
   if (document.length < SHORT) return true
@@ -95,7 +101,10 @@ function descend(root: ParsedNode, path: FieldPath): number {
 
 type Step = Readonly<{ node: unknown; offset: number; taken: number }>
 
-/** A key with dots may have been split into several parts of the path, so their combinations are tried, too. */
+/**
+ * Finds the child of a YAML node for the next part of a field path. A key that contains dots may span several parts, so
+ * their combinations are also tried.
+ */
 function childOf(node: unknown, path: FieldPath): Step | undefined {
   if (isSeq(node)) {
     const child = node.items[Number(path[0])]
@@ -110,7 +119,7 @@ function childOf(node: unknown, path: FieldPath): Step | undefined {
   return undefined
 }
 
-/** Splits a path such as `spec.addresses[1]` or `metadata.labels["a.b/c"]` into its steps. */
+/** Parses a field path such as `spec.addresses[1]` or `metadata.labels["a.b/c"]` into keys and indexes. */
 export function parseField(field: string): FieldPath {
   const steps: (string | number)[] = []
   for (const [, plain, index, quoted, bare] of field.matchAll(

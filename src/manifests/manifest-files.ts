@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The manifests in a directory. Only changed files are read again, and what cannot be read stays as it was. */
+/**
+ * Cache of the manifests in a directory. Only changed files are reloaded, and a file that becomes unreadable keeps its
+ * last known good objects.
+ */
 import { sep } from 'node:path'
 import { errnoOf, Fault } from '../lib/fault.ts'
 import { whyOf } from './faults.ts'
@@ -9,15 +12,19 @@ import { gather, type ManifestObjects } from './objects.ts'
 import { type ManifestFile, readManifest, unreadFile } from './read.ts'
 import type { DirectoryWatches } from './watches.ts'
 
-/** `id`: the content that was read last, even if `file` still has the objects of an earlier content. */
+/**
+ * A cached manifest file. `id` identifies the content that was read last, even if `file` still holds the objects of an
+ * earlier version.
+ */
 type Known = Readonly<{ id: string; file: ManifestFile }>
 
 type ManifestFilesOptions = Readonly<{ root: string; namespace: string; watches: DirectoryWatches }>
 
+/** Caches the parsed manifest files of a directory and reloads those that change. */
 export class ManifestFiles {
   readonly #options: ManifestFilesOptions
   readonly #known = new Map<string, Known>()
-  /** Messages about directories that cannot be read or watched, by path. */
+  /** Error messages, by path, for directories that cannot be read or watched. */
   readonly #faults = new Map<string, string>()
   #objects = gather([])
 
@@ -33,12 +40,12 @@ export class ManifestFiles {
     return this.#faults
   }
 
-  /** Whether everything could be read. If not, objects may only seem to be missing. */
+  /** Whether all files and directories could be read. If not, an object that appears to be missing may still exist. */
   get isComplete(): boolean {
     return this.#faults.size === 0 && !this.#known.values().some(({ file }) => file.broken)
   }
 
-  /** Reads what has changed on disk. */
+  /** Reloads the files that have changed on disk. */
   *refresh(): Generator<void> {
     const paths = yield* this.#list()
     let isChanged = false
@@ -57,7 +64,7 @@ export class ManifestFiles {
     this.#objects = gather(files.toSorted((a, b) => comparePaths(a.file, b.file)))
   }
 
-  /** Whether the path is where something cannot be read, so that the file may still be there. */
+  /** Reports whether a path lies in a directory that cannot be read, in which case the file may still exist. */
   #isUnread(path: string): boolean {
     if (this.#faults.has(this.#options.root)) return true
     return this.#faults.keys().some((fault) => path === fault || path.startsWith(fault + sep))
@@ -68,7 +75,7 @@ export class ManifestFiles {
     const paths = new Set<string>()
     this.#faults.clear()
     const fail = (path: string, thrown: unknown): void => {
-      // A link that leads nowhere, or something that has gone meanwhile.
+      // Ignore dangling symbolic links and entries that were deleted during the walk.
       if (path !== root && ['ENOENT', 'ENOTDIR'].includes(errnoOf(thrown))) return
       this.#faults.set(path, thrown instanceof Fault ? thrown.message : `cannot read ${path}: ${whyOf(thrown)}`)
     }
@@ -83,7 +90,7 @@ export class ManifestFiles {
     return paths
   }
 
-  /** Returns what is known of the file now; undefined: it is gone. */
+  /** Reloads a file if it has changed and returns its cache entry, or undefined if it was deleted. */
   *#read(path: string, before: Known | undefined): Generator<void, Known | undefined> {
     const reading = readFile(path, before?.id)
     yield
@@ -96,7 +103,8 @@ export class ManifestFiles {
 
   *#contentOf(path: string, reading: Extract<FileReading, { id: string }>): Generator<void, ManifestFile> {
     if (reading.type === 'refused') return unreadFile(path, { severity: 'error', ...reading })
-    // A shell that runs `generate > file` leaves it empty until the first output. That must not delete all objects.
+    // A shell redirection such as `generate > file` leaves the file empty until the first output, which must not delete
+    // all of its objects.
     if (reading.bytes.length === 0) {
       const message = `${path} is empty; what it held stays as it was until the file has content again or is deleted`
       return unreadFile(path, { severity: 'warning', code: 'emptyFile', message })

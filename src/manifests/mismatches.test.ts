@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Compared with ajv, an independent reading of the same schemas: same fields, same order, for any schema and value. */
+/**
+ * Differential tests against ajv, an independent validator. Both must report the same fields in the same order for any
+ * schema and value.
+ */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -14,7 +17,8 @@ import type { Structural } from './structural.ts'
 const oracle = new Ajv({
   allErrors: true,
   addUsedSchema: false,
-  // A range without a type, or a required field without a schema, concerns our CRDs and not the validator.
+  // Strict mode rejects a range without a type and a required field without a schema, which concern the CRDs rather
+  // than the validator.
   strict: false,
   strictNumbers: true,
   ownProperties: true,
@@ -32,7 +36,7 @@ function isDateTime(text: string): boolean {
   return month >= 1 && month <= 12 && day >= 1 && day <= lastDay && hour < 24 && minute < 60 && second < 60
 }
 
-/** Like the API server: an integer has 64 bits, whatever its schema says. */
+/** Returns a copy of a schema in which integers without a format are int64, as on the API server. */
 function withWidth(schema: Structural): Structural {
   const text = JSON.stringify(schema, (_, part: unknown) => {
     const isBare = typeof part === 'object' && part !== null && 'type' in part && part.type === 'integer'
@@ -41,7 +45,7 @@ function withWidth(schema: Structural): Structural {
   return JSON.parse(text)
 }
 
-/** The JSON pointers of all errors, each once. */
+/** Returns the distinct JSON pointers of ajv's errors. */
 function pointersOf(errors: readonly ErrorObject[]): string[] {
   const pointers = errors.map(({ instancePath, keyword, params }) => {
     return keyword === 'required' ? `${instancePath}/${token(params['missingProperty'])}` : instancePath
@@ -82,7 +86,7 @@ function around(power: number): number[] {
   return [power - 1, power, power + 1, 1 - power, -power, -power - 1, power * 1.5]
 }
 
-/** Values of every type, some near what schemas expect and some far from it. */
+/** Generates values of every JSON type, including boundary cases of the schemas. */
 const anything: fc.Arbitrary<unknown> = fc.letrec((tie) => ({
   value: fc.oneof(
     { depthSize: 'small', withCrossShrink: true },
@@ -94,7 +98,10 @@ const anything: fc.Arbitrary<unknown> = fc.letrec((tie) => ({
 
 const small = fc.integer({ min: 0, max: 3 })
 
-/** Schemas with every keyword that `Structural` and the library have. Kubernetes allows fields or entries, not both. */
+/**
+ * Generates schemas that use every supported keyword. Kubernetes allows `properties` or `additionalProperties`, but not
+ * both.
+ */
 const schemas = fc.letrec<{ schema: Structural }>((tie) => ({
   schema: fc.oneof(
     { depthSize: 'medium', withCrossShrink: true },
@@ -127,7 +134,7 @@ function typed(type: Structural['type'], words: Words): fc.Arbitrary<Structural>
 
 type Words = { [Word in keyof Structural]?: fc.Arbitrary<NonNullable<Structural[Word]>> }
 
-/** Values with the schema's shape, except at some places. */
+/** Generates values that mostly match a schema, with occasional deviations. */
 function nearly(schema: Structural): fc.Arbitrary<unknown> {
   return fc.oneof({ weight: 8, arbitrary: shaped(schema) }, fc.constant(null), anything)
 }
@@ -166,7 +173,7 @@ const CHECKED: [name: string, schema: Structural][] = [
     }),
 ]
 for (const [name, schema] of CHECKED) {
-  test(`${name}: whatever is near it, the same fields are wrong as ajv finds`, () => {
+  test(`findSchemaViolations agrees with ajv on nearly valid values for ${name}`, () => {
     fc.assert(
       fc.property(fc.array(nearly(schema), { minLength: 20 }), (values) => assertAgreement(schema, values)),
       {
@@ -176,7 +183,7 @@ for (const [name, schema] of CHECKED) {
   })
 }
 
-test('of any schema and any value, the same fields are wrong as ajv finds', () => {
+test('findSchemaViolations agrees with ajv for random schemas and values', () => {
   const pairs = schemas.chain((schema) => fc.tuple(fc.constant(schema), fc.array(nearly(schema), { minLength: 5 })))
   fc.assert(
     fc.property(pairs, ([schema, values]) => assertAgreement(schema, values)),
@@ -184,7 +191,7 @@ test('of any schema and any value, the same fields are wrong as ajv finds', () =
   )
 })
 
-test('a mismatch brings its path, its value and its schema', () => {
+test('findSchemaViolations reports the path, value and schema of each violation', () => {
   const entry: Structural = { type: 'integer', maximum: 3 }
   const schema: Structural = {
     type: 'object',

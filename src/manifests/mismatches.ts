@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks a value against its schema, by the keywords of `Structural` as OpenAPI 3.0 and the API server define them.
+ * Validates a value against a structural schema, with the keyword semantics of OpenAPI 3.0 and the API server.
  *
- * A JSON Schema compiler costs a daemon 4 MB and 30 ms, so ajv is only the reference of the test. The schema limits the
- * depth, so hostile nesting is never followed.
+ * A JSON Schema compiler would cost each daemon 4 MB and 30 ms, so ajv is used only as the reference in tests. The
+ * schema bounds the recursion depth, so malicious nesting is never followed.
  */
 import { type Fields, isRecord } from '../lib/unchecked.ts'
 import { type FieldPath, fieldSchema, type Structural } from './structural.ts'
 
-/** A value that its schema rejects; undefined: it is missing. */
+/** A value that violates its schema, with its path. `value` is undefined for a missing required field. */
 export type Mismatch = Readonly<{ path: FieldPath; value: unknown; schema: Structural }>
 
 /**
- * All mismatches of a JSON value, each field once: missing fields first, then the others in the schema's order. Fields
- * that the schema does not have are ignored.
+ * Yields every schema violation in a JSON value, at most one per field: missing required fields first, then the others
+ * in schema order. Unknown fields are ignored.
  */
 export function* mismatches(value: unknown, schema: Structural, path: FieldPath = []): Generator<Mismatch> {
-  // OpenAPI 3.0.3: an enum accepts null only if it lists null itself.
+  // In OpenAPI 3.0.3, an enum accepts null only if it lists null.
   if (value === null && schema.nullable && !schema.enum) return
   if (!fits(value, schema)) yield { path, value, schema }
   if (schema.items && Array.isArray(value)) {
@@ -35,7 +35,7 @@ function* inFields(value: Fields, schema: Structural, path: FieldPath): Generato
   }
 }
 
-/** Whether the value itself is valid. Its contents are not checked here. */
+/** Reports whether a value satisfies its schema, without checking its items or fields. */
 function fits(value: unknown, schema: Structural): boolean {
   switch (schema.type) {
     case 'object':
@@ -58,8 +58,9 @@ function isInRange(value: number, { minimum = -Infinity, maximum = Infinity, for
 }
 
 /**
- * The API server stores numbers that are too large for int32, and MetalLB then fails to read them. Neither accepts an
- * integer beyond int64. 2^63−1 itself becomes 2^63 as a JavaScript number.
+ * Reports whether an integer fits its format. The API server stores values that overflow int32, which MetalLB then
+ * fails to decode. Neither accepts values beyond int64. The bound is 2^63 because a JavaScript number rounds 2^63−1 up
+ * to it.
  */
 function isInFormat(value: number, format: Structural['format']): boolean {
   if (format === 'int32') return value >= -(2 ** 31) && value < 2 ** 31
@@ -68,7 +69,10 @@ function isInFormat(value: number, format: Structural['format']): boolean {
 
 const DATE_TIME = /^(\d{4}-\d\d-\d\d)T([01]\d|2[0-3]):[0-5]\d:[0-5]\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i
 
-/** RFC 3339 with an existing day: JavaScript moves the 30th of February into March. */
+/**
+ * Reports whether a string is an RFC 3339 date-time on a day that exists. Date alone would roll February 30 over into
+ * March.
+ */
 function isDateTime(text: string): boolean {
   const date = DATE_TIME.exec(text)?.[1]
   const day = new Date(`${date}T00:00:00Z`)
@@ -78,13 +82,16 @@ function isDateTime(text: string): boolean {
 function isAllowedText(text: string, { enum: words, format, pattern, minLength = 0, maxLength }: Structural): boolean {
   if (words && !words.includes(text)) return false
   if (format === 'date-time' && !isDateTime(text)) return false
-  // Lengths first: a pattern may backtrack on a text that is too long.
+  // Check the length first, because a pattern may backtrack on an overlong string.
   if (minLength > 0 && lengthOf(text) < minLength) return false
   if (maxLength !== undefined && text.length > maxLength && lengthOf(text) > maxLength) return false
   return pattern === undefined || new RegExp(pattern, 'u').test(text)
 }
 
-/** The length in characters, as the API server counts them. JavaScript counts those beyond U+FFFF twice. */
+/**
+ * Returns the length of a string in code points, as the API server measures it. `length` would count characters beyond
+ * U+FFFF twice.
+ */
 function lengthOf(text: string): number {
   return Array.from(text).length
 }

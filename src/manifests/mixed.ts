@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Repositories contain more than manifests: values and templates of charts, lists of tasks, settings of other programs.
- * If files may contain anything, only values that are meant as an object of ours, or as a Service that wants an
- * address, are checked.
+ * Detects documents that are unrelated to MetalLB or not rendered yet. Repositories also contain Helm values and
+ * templates, task lists and other tools' settings, so only MetalLB objects and LoadBalancer Services in them are
+ * validated.
  */
 import { type Fields, isRecord } from '../lib/unchecked.ts'
 import type { TextFlaw } from './codes.ts'
@@ -10,15 +10,17 @@ import { isOurs } from './kinds.ts'
 import { METALLB_KINDS } from './schema.ts'
 import { quoted } from './text.ts'
 
-/** Values under this name are no Kubernetes objects, or too broken to matter to us. */
+/**
+ * Label under which documents are counted that are not Kubernetes objects, or are malformed and unrelated to MetalLB.
+ */
 export const OTHER_DOCUMENTS = 'other documents'
 
-/** Whether a text may contain something for us. If not, it does not matter whether it can be read. */
+/** Reports whether a text mentions MetalLB or LoadBalancer. If it does not, its parse errors can be ignored. */
 export function mayConcernUs(text: string): boolean {
   return /metallb\.(?:io|universe\.tf)\b|\bLoadBalancer\b/.test(text)
 }
 
-/** Whether a value is meant as an object of our API groups, or as a Service of type LoadBalancer, even if incomplete. */
+/** Reports whether a value appears to be a MetalLB object or a LoadBalancer Service, even if it is incomplete. */
 export function isMeantForUs(value: unknown): value is Fields {
   if (!isRecord(value)) return false
   const { apiVersion, kind, metadata, spec } = value
@@ -31,14 +33,14 @@ export function isMeantForUs(value: unknown): value is Fields {
 const HELM = /\{\{[^}]*(?:\.Values|\.Release|\.Chart|include )/
 const TEMPLATE = /\{\{|\{%/
 /**
- * Placeholders of Flux, envsubst, kustomize and the Vault plugin of Argo CD, and values that SOPS encrypted. A bare
- * `$NAME` has to be a separate part of a value, because passwords contain dollar signs, too.
+ * Matches placeholders of Flux, envsubst, kustomize and the Argo CD Vault plugin, and SOPS-encrypted values. A bare
+ * `$NAME` must be delimited within its value, because passwords may also contain dollar signs.
  */
 const PLACEHOLDER =
   /\$\{[^}\n]{1,80}\}|\$\([^)\n]{1,80}\)|<path:[^>\n]{1,200}>|(?<=["./-])\$[A-Z_][A-Z0-9_]*(?=["./-])|ENC\[AES256_GCM,/
 const OUR_ANNOTATION = /^metallb\.(?:io|universe\.tf)\//
 
-/** The warning for a template, at its first placeholder; null: the text is no template. */
+/** Returns a warning at the first template delimiter if a text is an unrendered template, and null otherwise. */
 export function templateFlaw(text: string): TextFlaw | null {
   const offset = text.search(TEMPLATE)
   if (offset < 0) return null
@@ -48,7 +50,10 @@ export function templateFlaw(text: string): TextFlaw | null {
   return { severity: 'warning', code: 'unrendered', message, offset }
 }
 
-/** Why an object cannot be checked as it is; null: it can. Annotations that are not ours may contain anything. */
+/**
+ * Returns the reason why an object cannot be validated because it contains unrendered placeholders, or null if it has
+ * none. Third-party annotations are not inspected.
+ */
 export function unrendered({ metadata, spec }: Fields): string | null {
   const { annotations, name, namespace, labels } = isRecord(metadata) ? metadata : {}
   const ours = Object.entries(isRecord(annotations) ? annotations : {}).filter(([key]) => OUR_ANNOTATION.test(key))

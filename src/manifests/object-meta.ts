@@ -7,8 +7,8 @@ const TIME: Structural = { type: 'string', format: 'date-time' }
 const COUNT: Structural = { type: 'integer', format: 'int64' }
 
 /**
- * Kubernetes' ObjectMeta, as far as a file may contain it. CRDs leave these rules to the API server. Names become names
- * of files that we write, so only DNS names are allowed (RFC 1123).
+ * Schema of the Kubernetes ObjectMeta fields that a manifest may contain; CRDs leave these rules to the API server.
+ * Names must be DNS names (RFC 1123), because they become the names of status files.
  */
 export const OBJECT_META: Structural = {
   type: 'object',
@@ -38,7 +38,7 @@ export const OBJECT_META: Structural = {
     deletionTimestamp: TIME,
     deletionGracePeriodSeconds: COUNT,
     finalizers: { type: 'array', items: STRING },
-    // Without `items`: kept unchanged, because nothing here reads them.
+    // These have no `items` schema and are kept unchanged, because nothing reads them.
     ownerReferences: { type: 'array' },
     managedFields: { type: 'array' },
   },

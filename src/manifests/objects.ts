@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Combines the objects of several files, as one cluster would have them. */
+/** Merges the objects of several manifest files into one set, as if they were applied to one cluster. */
 import { dirname } from 'node:path'
 import { keyOf } from '../lib/object.ts'
 import type { ObjectRef, Problem } from '../lib/problem.ts'
@@ -8,23 +8,23 @@ import type { Position } from './locate.ts'
 import type { ManifestEntry, ManifestFile } from './read.ts'
 import { METALLB_KINDS } from './schema.ts'
 
-/** One of the places where an object is defined. */
+/** One definition of an object in a manifest file. */
 type Occurrence = Readonly<{ file: string; entry: ManifestEntry }>
 
 export type ManifestObjects = Readonly<{
-  /** One entry per object, in the order of reading. Of several occurrences, the last usable one counts. */
+  /** One entry per object, in reading order. If an object is defined several times, the last valid definition wins. */
   entries: readonly Find[]
-  /** Problems of files and of single objects, and duplicate objects, with file, line and column. */
+  /** Problems of files and objects, including duplicate definitions, each with file, line and column. */
   problems: readonly Problem[]
-  /** `apps/v1 Deployment` → number of objects. Contains the kinds that we do not read. */
+  /** Number of ignored objects by apiVersion and kind, such as `apps/v1 Deployment`. */
   ignored: ReadonlyMap<string, number>
-  /** Adds file, line and column to a problem of one of the objects. */
+  /** Adds the file, line and column to a problem that concerns one of the objects. */
   locate(problem: Problem): Problem
-  /** Returns the text of a line (from 1) of a file; `file` is its name in problems. */
+  /** Returns the text of a 1-based line of a file, which is named as in the problems. */
   lineOf(file: string, line: number): string | undefined
 }>
 
-/** Returns the objects of all these files. */
+/** Merges the objects and problems of several manifest files, and reports duplicate definitions. */
 export function gather(files: readonly ManifestFile[]): ManifestObjects {
   const texts = new Map(files.map(({ file, text }) => [file, text]))
   const occurrences = occurrencesOf(files)
@@ -52,7 +52,7 @@ export function gather(files: readonly ManifestFile[]): ManifestObjects {
   }
 }
 
-/** Groups the occurrences of each object, by key. */
+/** Groups all definitions of objects in the manifest files by object key. */
 export function occurrencesOf(files: readonly ManifestFile[]): ReadonlyMap<string, readonly Occurrence[]> {
   const occurrences = new Map<string, Occurrence[]>()
   for (const { file, entries } of files) {
@@ -71,7 +71,10 @@ function winnerOf(occurrences: readonly Occurrence[]): Occurrence {
   return winner
 }
 
-/** Whether repeating an object is a mistake. Folders may share one such as a Namespace. */
+/**
+ * Reports whether repeated definitions of an object are an error. Different directories may each define a shared object
+ * such as a Namespace, but not a Service or MetalLB object.
+ */
 function isMistake(occurrences: readonly Occurrence[]): boolean {
   const [first, ...others] = occurrences
   if (!first || others.length === 0) return false
@@ -91,7 +94,10 @@ function duplicateProblem(
   return { severity: 'error', object, field: '', code: 'duplicateObject', message, transient: false, ...places.at(-1) }
 }
 
-/** A chart has many templates with the same problem, so only the first of each kind is reported, with a count. */
+/**
+ * Collapses similar `unrendered` warnings into the first one plus a count, because a chart has many templates with the
+ * same problem.
+ */
 function withoutRepetition(problems: readonly Problem[]): readonly Problem[] {
   const alike = Map.groupBy(problems, ({ code, file = '', object }) => {
     if (code !== 'unrendered') return ''

@@ -18,56 +18,76 @@ const pool = (metadata: string): string =>
 
 const FOUND: readonly (readonly [string, string, string[]])[] = [
   ['nothing', '', []],
-  ['empty documents', `---\n# a\n---\n${service('{name: a}')}---\n---\n`, ['Service/default/a']],
   [
-    'a separator with a comment',
+    'parseManifestFile skips empty documents',
+    `---\n# a\n---\n${service('{name: a}')}---\n---\n`,
+    ['Service/default/a'],
+  ],
+  [
+    'parseManifestFile accepts a document separator followed by a comment',
     `${service('{name: a}')}--- # b\n${service('{name: b}')}`,
     ['Service/default/a', 'Service/default/b'],
   ],
   [
-    'a separator of Windows',
+    'parseManifestFile accepts a document separator with a CRLF line ending',
     `${service('{name: a}')}---\r\n${service('{name: b}')}`,
     ['Service/default/a', 'Service/default/b'],
   ],
-  ['a namespaced object without namespace', service('{name: a}'), ['Service/default/a']],
-  ['a namespaced object with its namespace', service('{name: a, namespace: b}'), ['Service/b/a']],
-  ['a metallb.io object without namespace', pool('{name: a}'), ['IPAddressPool/metallb-system/a']],
-  ['a cluster-scoped object', 'apiVersion: v1\nkind: Node\nmetadata: {name: n1, namespace: x}', ['Node//n1']],
+  ['parseManifestFile puts an object without a namespace into default', service('{name: a}'), ['Service/default/a']],
+  ['parseManifestFile keeps an explicit namespace', service('{name: a, namespace: b}'), ['Service/b/a']],
   [
-    'kind: List',
+    "parseManifestFile puts a metallb.io object without a namespace into MetalLB's namespace",
+    pool('{name: a}'),
+    ['IPAddressPool/metallb-system/a'],
+  ],
+  [
+    'parseManifestFile drops the namespace of a cluster-scoped object',
+    'apiVersion: v1\nkind: Node\nmetadata: {name: n1, namespace: x}',
+    ['Node//n1'],
+  ],
+  [
+    'parseManifestFile flattens a List',
     `apiVersion: v1\nkind: List\nitems:\n- {apiVersion: v1, kind: Service, metadata: {name: a}}\n`,
     ['Service/default/a'],
   ],
-  ['an empty List', 'apiVersion: v1\nkind: List\nitems: []', []],
+  ['parseManifestFile accepts an empty List', 'apiVersion: v1\nkind: List\nitems: []', []],
   [
-    'a list of one kind',
+    'parseManifestFile infers the kind of the items of a ServiceList',
     '{"apiVersion": "v1", "kind": "ServiceList", "items": [{"metadata": {"name": "a"}}]}',
     ['Service/default/a'],
   ],
-  ['YAML that starts with a brace', '{apiVersion: v1, kind: Service, metadata: {name: a}}', ['Service/default/a']],
   [
-    'an empty status, as programs in Go print it',
+    'parseManifestFile accepts flow-style YAML that starts with a brace',
+    '{apiVersion: v1, kind: Service, metadata: {name: a}}',
+    ['Service/default/a'],
+  ],
+  [
+    'parseManifestFile accepts an empty status and a null creationTimestamp, as Go tools print them',
     `${pool('{name: a, creationTimestamp: null}')}status: {}\n`,
     ['IPAddressPool/metallb-system/a'],
   ],
   [
-    'a status, which the API server drops',
+    'parseManifestFile ignores an invalid status, which the API server would drop',
     `${pool('{name: a}')}status: {assignedIPv4: x}\n`,
     ['IPAddressPool/metallb-system/a'],
   ],
   [
-    'tabs where no indentation is read',
+    'parseManifestFile accepts tabs outside of indentation',
     `# a\tb\n${service('{name: a,\n\t\n  labels: {b: c}}\t')}spec:\t\n  type:\tClusterIP\n`,
     ['Service/default/a'],
   ],
   [
-    'a tab in a text of several lines',
+    'parseManifestFile accepts a tab inside a block scalar',
     service('\n  name: a\n  annotations:\n    a: |\n      b\n      \t\n'),
     ['Service/default/a'],
   ],
-  ['a tab behind more blanks than the text above has', service('\n  name: a\n    \t'), ['Service/default/a']],
   [
-    'a kind that merely ends in List',
+    'parseManifestFile accepts a tab on a blank line that is indented deeper than the preceding scalar',
+    service('\n  name: a\n    \t'),
+    ['Service/default/a'],
+  ],
+  [
+    'parseManifestFile does not flatten a kind that merely ends in List',
     'apiVersion: x.io/v1\nkind: AllowList\nmetadata: {name: a}',
     ['AllowList/default/a'],
   ],
@@ -87,13 +107,19 @@ type Row = readonly [
   broken: boolean,
 ]
 const PROBLEMS: readonly Row[] = [
-  ['text instead of an object', 'just text', [], [['notAnObject', '', 1]], true],
+  ['a scalar instead of an object', 'just text', [], [['notAnObject', '', 1]], true],
   ['a list instead of an object', '- a', [], [['notAnObject', '', 1]], true],
-  ['no apiVersion', 'kind: Service\nmetadata: {name: a}', [], [['notAnObject', 'apiVersion', 1]], true],
-  ['no kind', '\napiVersion: v1\nmetadata: {name: a}', [], [['notAnObject', 'kind', 2]], true],
-  ['a kind that is no text', 'apiVersion: v1\nkind: yes\nmetadata: {name: a}', [], [['notAnObject', 'kind', 2]], true],
-  ['no metadata', 'apiVersion: v1\nkind: Service', [], [['notAnObject', 'metadata', 1]], true],
-  ['no name', service('\n  namespace: x'), [], [['noName', 'metadata.name', 3]], true],
+  ['a missing apiVersion', 'kind: Service\nmetadata: {name: a}', [], [['notAnObject', 'apiVersion', 1]], true],
+  ['a missing kind', '\napiVersion: v1\nmetadata: {name: a}', [], [['notAnObject', 'kind', 2]], true],
+  [
+    'a kind that is not a string',
+    'apiVersion: v1\nkind: yes\nmetadata: {name: a}',
+    [],
+    [['notAnObject', 'kind', 2]],
+    true,
+  ],
+  ['missing metadata', 'apiVersion: v1\nkind: Service', [], [['notAnObject', 'metadata', 1]], true],
+  ['a missing name', service('\n  namespace: x'), [], [['noName', 'metadata.name', 3]], true],
   ['generateName', service('\n  generateName: a-'), [], [['noName', 'metadata.generateName', 4]], true],
   ['a name that is a number', service('\n  name: 7'), [], [['invalidName', 'metadata.name', 4]], true],
   ['a name that is a path', service('\n  name: ../a'), [], [['invalidName', 'metadata.name', 4]], true],
@@ -120,7 +146,7 @@ const PROBLEMS: readonly Row[] = [
     true,
   ],
   [
-    'an object of the wrong namespace',
+    'a metallb.io object in the wrong namespace',
     pool('{name: a, namespace: default}'),
     [],
     [['wrongNamespace', 'metadata.namespace', 3]],
@@ -133,47 +159,59 @@ const PROBLEMS: readonly Row[] = [
     [['schema', 'spec.addresses', 4]],
     false,
   ],
-  ['a directive', `%YAML 1.2\n---\n${service('{name: a}')}`, [], [['notYaml', '', 1]], true],
-  ['a directive below a comment', `# a\n%TAG ! tag:a,2000:\n---\n`, [], [['notYaml', '', 2]], true],
-  ['a tab behind a dash', `${service('{name: a}')}spec:\n  ports:\n  -\tport: 80\n`, [], [['notYaml', '', 6]], true],
+  ['a YAML directive', `%YAML 1.2\n---\n${service('{name: a}')}`, [], [['notYaml', '', 1]], true],
+  ['a YAML directive after a comment', `# a\n%TAG ! tag:a,2000:\n---\n`, [], [['notYaml', '', 2]], true],
   [
-    'a List in a List',
+    'a tab after a sequence dash',
+    `${service('{name: a}')}spec:\n  ports:\n  -\tport: 80\n`,
+    [],
+    [['notYaml', '', 6]],
+    true,
+  ],
+  [
+    'a nested List',
     `apiVersion: v1\nkind: List\nitems:\n- {apiVersion: v1, kind: Service, metadata: {name: a}}\n- apiVersion: v1\n  kind: List\n  items:\n  - {apiVersion: v1, kind: Service, metadata: {name: b}}\n`,
     ['Service/default/a'],
     [['notAnObject', 'kind', 6]],
     true,
   ],
   [
-    'a List in a List of JSON',
+    'a nested List in JSON',
     '{"kind": "List",\n"items": [{"apiVersion": "v1",\n"kind": "List", "items": []}]}',
     [],
     [['notAnObject', 'kind', 3]],
     true,
   ],
   [
-    'annotations beside metadata',
+    'annotations outside of metadata',
     `${service('{name: a}')}annotations: {a: b}\nspec: {type: LoadBalancer}\n`,
     ['Service/default/a'],
     [['unknownField', 'annotations', 4]],
     false,
   ],
   [
-    'a misspelt field of metadata',
+    'a misspelled metadata field',
     `${service('{name: a, anotations: {a: b}}')}spec: {type: LoadBalancer}\n`,
     ['Service/default/a'],
     [['unknownField', 'metadata.anotations', 3]],
     false,
   ],
-  ['a key twice', `${service('{name: a}')}kind: Service\n`, ['Service/default/a'], [['duplicateKey', '', 4]], false],
   [
-    'a problem of one document among others',
+    'a duplicate key',
+    `${service('{name: a}')}kind: Service\n`,
+    ['Service/default/a'],
+    [['duplicateKey', '', 4]],
+    false,
+  ],
+  [
+    'a syntax error in one of several documents',
     `${service('{name: a}')}---\nkind: [\n---\n${service('{name: b}')}`,
     ['Service/default/a', 'Service/default/b'],
     [['notYaml', '', 6]],
     true,
   ],
   [
-    'an item of a list',
+    'an invalid List item',
     '{"kind": "List",\n"items": [\n{"apiVersion": "v1", "kind": "Service", "metadata": {"name": "a"}},\n{"apiVersion": "v1",\n "kind": 7}]}',
     ['Service/default/a'],
     [['notAnObject', 'kind', 5]],
@@ -181,7 +219,7 @@ const PROBLEMS: readonly Row[] = [
   ],
 ]
 for (const [name, text, found, problems, broken] of PROBLEMS) {
-  test(`${name}: ${problems.map(([code]) => code).join()}`, () => {
+  test(`parseManifestFile reports ${problems.map(([code]) => code).join()} for ${name}`, () => {
     const reading = read(text)
     assert.deepEqual(keys(reading), found)
     assert.deepEqual(
@@ -193,7 +231,7 @@ for (const [name, text, found, problems, broken] of PROBLEMS) {
   })
 }
 
-test('100,000 objects in one list, all wrong, are 100,000 problems', () => {
+test('parseManifestFile reports one problem for each of 100,000 invalid List items', () => {
   const text = JSON.stringify({
     apiVersion: 'v1',
     kind: 'ServiceList',

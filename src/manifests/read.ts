@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads a file into objects and problems. It works in steps, so that a large file does not block the event loop. */
+/** An object extracted from a manifest file, with its location in that file. */
 import { generalProblem, type ObjectRef, type Problem } from '../lib/problem.ts'
 import { parsedJson } from '../lib/unchecked.ts'
 import type { TextFlaw } from './codes.ts'
@@ -13,8 +13,8 @@ import { MAX_DEPTH } from './yaml-value.ts'
 export type ManifestEntry = Find & Readonly<{ place: ManifestPlace }>
 
 /**
- * `broken`: at least one object is not readable, and it is unknown which one. `foreign`: `apps/v1 Deployment` for each
- * object of a kind that `reads` excludes.
+ * Objects and problems parsed from a file or document. `broken` means that at least one unidentifiable object could not
+ * be read. `foreign` lists the kind, such as `apps/v1 Deployment`, of each object that `isRelevantKind` excludes.
  */
 type Contents = Readonly<{
   entries: readonly ManifestEntry[]
@@ -23,16 +23,22 @@ type Contents = Readonly<{
   foreign: readonly string[]
 }>
 
-/** A file, as it was when it was read. */
+/** A parsed manifest file: its objects, problems and text at the time it was read. */
 export type ManifestFile = Contents & Readonly<{ file: string; text: ManifestText }>
 
-/** A file and its content. */
+/** The name and raw content of a file. */
 export type FileBytes = Readonly<{ file: string; bytes: Uint8Array }>
 
-/** A document is between the characters `start` and `end`. Its value is null if it is empty or has an error. */
+/**
+ * One YAML or JSON document, which spans the character offsets `start` to `end`. `value` is null if it is empty or has
+ * a syntax error.
+ */
 type ManifestDocument = Readonly<{ start: number; end: number; value: unknown; flaws: readonly TextFlaw[] }>
 
-/** Reads the content of a file; its name is for the problems. Yields where it may be interrupted. */
+/**
+ * Parses a manifest file into objects and problems; `file` is used only in the problems. It yields between steps so
+ * that a large file does not block the event loop.
+ */
 export function* readManifest({ file, bytes }: FileBytes, options: InspectOptions): Generator<void, ManifestFile> {
   const { flaw, ...decoded } = decodeText(bytes)
   const text = new ManifestText(decoded.text)
@@ -52,13 +58,16 @@ export function* readManifest({ file, bytes }: FileBytes, options: InspectOption
   }
 }
 
-/** The result for a file that could not be read. */
+/** Returns a ManifestFile that has no objects and one problem, for a file that could not be read. */
 export function unreadFile(file: string, flaw: Omit<TextFlaw, 'offset'>): ManifestFile {
   const problems = [{ ...problemOf(flaw), file }]
   return { file, text: new ManifestText(''), entries: [], problems, broken: true, foreign: [] }
 }
 
-/** Like kubectl, tries JSON first if a file starts with a brace. What is not JSON may still be YAML's flow style. */
+/**
+ * Yields the documents of a file. As in kubectl, a file that starts with a brace is tried as JSON first, and otherwise
+ * parsed as YAML, which includes flow style.
+ */
 function* documentsIn(text: ManifestText): Generator<ManifestDocument> {
   const { length } = text.text
   const json = jsonIn(text.text)
@@ -69,12 +78,15 @@ function* documentsIn(text: ManifestText): Generator<ManifestDocument> {
     text.remember(start, contents)
     yield { start, end, ...document }
     allowed -= tokens
-    // Further documents would be refused as well.
+    // The token budget is exhausted, so further documents would also be rejected.
     if (allowed < 0) return
   }
 }
 
-/** Null: the text is no JSON, or is too deep. Reading it as YAML finds out what is wrong, and where. */
+/**
+ * Parses a file as JSON. Returns null if it is not JSON or is nested too deeply; the YAML parser then reports the error
+ * and its position.
+ */
 function jsonIn(text: string): unknown {
   const value = /^\s*\{/.test(text) ? parsedJson(text) : undefined
   return value === undefined || isDeep(value, MAX_DEPTH) ? null : value
@@ -85,11 +97,14 @@ function isDeep(value: unknown, levels: number): boolean {
   return levels === 0 || Object.values(value).some((child) => isDeep(child, levels - 1))
 }
 
-/** Documents end at lines of `---`, which may have a comment after it, or of `...`. */
+/**
+ * Yields the ranges of the YAML documents in a text. A document ends at a line of `---` or `...`, optionally followed
+ * by a comment.
+ */
 function* splitDocuments(text: string): Generator<{ start: number; end: number }> {
   let start = 0
   for (const { index, 0: line } of text.matchAll(/^(?:---|\.\.\.)[ \t]*(?:#.*)?(?:\r?\n|$)/gm)) {
-    // A directive belongs to the document below the line.
+    // A directive belongs to the document that follows the separator.
     if (text.startsWith('%', start)) continue
     if (index > start) yield { start, end: index }
     start = index + line.length
@@ -126,7 +141,10 @@ function problemOf({ severity, code, message }: Omit<TextFlaw, 'offset'>, object
   return object ? { ...problem, object } : problem
 }
 
-/** If files may contain anything, removes what cannot matter to us. */
+/**
+ * Drops the problems of a document that is unrelated to MetalLB, and replaces the syntax errors of a template by one
+ * `unrendered` warning.
+ */
 function sifted(part: Contents, { start, end }: ManifestDocument, text: ManifestText): Contents {
   if (part.problems.length === 0) return part
   const document = text.text.slice(start, end)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** For every field of every kind and version: an error is reported at that field and nowhere else. */
+/**
+ * Checks, for every field of every CRD kind and version, that an invalid value is reported at that field and nowhere
+ * else.
+ */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -12,7 +15,7 @@ import { type FieldPath, type Structural } from './structural.ts'
 
 const TEXT: Readonly<Record<string, string>> = { 'date-time': '2026-01-31T12:00:00Z' }
 
-/** A value with every field of the schema, and two entries in every list. */
+/** Builds a valid value that has every field of the schema and two entries in every list. */
 function full(schema: Structural): unknown {
   switch (schema.type) {
     case 'object': {
@@ -32,7 +35,7 @@ function full(schema: Structural): unknown {
 
 type Field = Readonly<{ path: FieldPath; schema: Structural; required: boolean }>
 
-/** Every field below `schema`; in lists, those of the second entry. */
+/** Yields every field nested in `schema`. For lists, it descends into the second entry. */
 function* fieldsOf(schema: Structural, path: FieldPath): Generator<Field> {
   for (const [name, field] of Object.entries(schema.properties ?? {})) {
     if (path.length === 0 && ['apiVersion', 'kind', 'metadata'].includes(name)) continue
@@ -50,7 +53,7 @@ function* fieldsOf(schema: Structural, path: FieldPath): Generator<Field> {
 
 const REMOVED = Symbol('removed')
 
-/** A copy of `root` with another value at `path`. */
+/** Returns a copy of `root` with the value at the path replaced. */
 function withValue(root: unknown, [step, ...rest]: FieldPath, value: unknown): unknown {
   if (step === undefined) return value
   if (Array.isArray(root)) return root.map((item, index) => (index === step ? withValue(item, rest, value) : item))
@@ -59,7 +62,7 @@ function withValue(root: unknown, [step, ...rest]: FieldPath, value: unknown): u
   return value === REMOVED && rest.length === 0 ? others : { ...others, [step]: withValue(old, rest, value) }
 }
 
-/** Values that the schema must reject, with the kind of error. */
+/** Returns values that a field's schema must reject, each with a description. */
 function wrongValues({ schema, path }: Field): [what: string, value: unknown][] {
   const { minimum, maximum, enum: words, minItems } = schema
   const wrong: [string, unknown][] = WRONG_TYPES[schema.type].map((value) => [`it is ${JSON.stringify(value)}`, value])
@@ -117,12 +120,12 @@ for (const { group, kind, versions } of SCHEMAS) {
   for (const [version, schema] of Object.entries(versions)) {
     const object = objectOf(`${group}/${version}`, kind, schema)
 
-    test(`${kind} ${version}: an object with every field is valid and comes back unchanged`, () => {
+    test(`validateStructure accepts a ${kind} ${version} with every field set and returns it unchanged`, () => {
       assert.deepEqual(validateStructure(object), { ok: true, object, problems: [] })
     })
 
     for (const field of fieldsOf(schema, [])) {
-      test(`${kind} ${version}: ${fieldText(field.path)} is refused when wrong`, () => {
+      test(`validateStructure rejects invalid values of ${fieldText(field.path)} in ${kind} ${version}`, () => {
         for (const [, value] of wrongValues(field)) assertProblemAt(withValue(object, field.path, value), field.path)
         const absent = withValue(object, field.path, REMOVED)
         if (field.required) assertProblemAt(absent, field.path)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Input that must neither crash, nor hang, nor change the shared prototypes. */
+/** Tests that malicious input cannot crash or hang schema validation, or pollute prototypes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isWithinASecond } from '../../test/fuzz/work.ts'
@@ -25,7 +25,7 @@ const INPUTS: [name: string, kind: string, sections: unknown, first: string][] =
     parse('{"spec":{"addresses":[],"__proto__":{"autoAssign":false}}}'),
     'spec.__proto__',
   ],
-  ['__proto__ as a section', 'L2Advertisement', parse('{"__proto__":{"spec":{}}}'), ''],
+  ['__proto__ as a top-level key', 'L2Advertisement', parse('{"__proto__":{"spec":{}}}'), ''],
   [
     'constructor as a field',
     'IPAddressPool',
@@ -38,13 +38,18 @@ const INPUTS: [name: string, kind: string, sections: unknown, first: string][] =
     parse('{"spec":{"addresses":[],"hasOwnProperty":1,"toString":2}}'),
     'spec.hasOwnProperty',
   ],
-  ['a list nested 5,000 deep', 'IPAddressPool', { spec: { addresses: nested('[', ']', 5000) } }, 'spec.addresses[0]'],
-  ['a map nested 5,000 deep', 'IPAddressPool', { spec: deepMap }, 'spec.addresses'],
-  ['an unknown field nested 5,000 deep', 'L2Advertisement', { spec: { deep: deepMap } }, 'spec.deep'],
+  [
+    'a list nested 5,000 levels deep',
+    'IPAddressPool',
+    { spec: { addresses: nested('[', ']', 5000) } },
+    'spec.addresses[0]',
+  ],
+  ['a map nested 5,000 levels deep', 'IPAddressPool', { spec: deepMap }, 'spec.addresses'],
+  ['an unknown field nested 5,000 levels deep', 'L2Advertisement', { spec: { deep: deepMap } }, 'spec.deep'],
   ['100,000 addresses', 'IPAddressPool', { spec: { addresses: many(() => '192.0.2.1/32') } }, ''],
   ['100,000 entries of the wrong type', 'IPAddressPool', { spec: { addresses: many((i) => i) } }, 'spec.addresses[0]'],
   [
-    '100,000 broken selectors',
+    '100,000 invalid selectors',
     'L2Advertisement',
     { spec: { nodeSelectors: many(() => ({ matchExpressions: [{ key: 1 }] })) } },
     'spec.nodeSelectors[0].matchExpressions[0].operator',
@@ -61,16 +66,16 @@ const INPUTS: [name: string, kind: string, sections: unknown, first: string][] =
     { metadata: { ...META, labels: Object.fromEntries(many((i) => [`l${i}`, 'x'])) } },
     '',
   ],
-  ['a field name of a megabyte', 'L2Advertisement', { spec: { ['x'.repeat(1e6)]: 1 } }, `spec["${'x'.repeat(64)}"]`],
-  ['a name of a megabyte', 'L2Advertisement', { metadata: { ...META, name: `${'a'.repeat(1e6)}!` } }, 'metadata.name'],
+  ['a 1 MB field name', 'L2Advertisement', { spec: { ['x'.repeat(1e6)]: 1 } }, `spec["${'x'.repeat(64)}"]`],
+  ['a 1 MB object name', 'L2Advertisement', { metadata: { ...META, name: `${'a'.repeat(1e6)}!` } }, 'metadata.name'],
   [
-    'a name that makes patterns backtrack',
+    'a name crafted for regex backtracking',
     'L2Advertisement',
     { metadata: { ...META, name: `${'a.-'.repeat(1e5)}!` } },
     'metadata.name',
   ],
   [
-    'a condition type that makes patterns backtrack',
+    'a condition type crafted for regex backtracking',
     'ConfigurationState',
     {
       status: {
@@ -88,14 +93,14 @@ const INPUTS: [name: string, kind: string, sections: unknown, first: string][] =
     'status.conditions[0].type',
   ],
   [
-    'numbers that JSON has not',
+    'a NaN value',
     'IPAddressPool',
     { spec: { addresses: [], serviceAllocation: { priority: Number.NaN } } },
     'spec.serviceAllocation.priority',
   ],
 ]
 for (const [name, kind, sections, first] of INPUTS) {
-  test(`${name}: within a second of work`, async () => {
+  test(`validateStructure handles ${name} within one second`, async () => {
     assert.ok(await isWithinASecond(() => check(kind, sections)))
     const { problems } = check(kind, sections)
     assert.equal(problems[0]?.field ?? '', first)
@@ -106,7 +111,7 @@ for (const [name, kind, sections, first] of INPUTS) {
   })
 }
 
-test('what is not listed is counted', () => {
+test('validateStructure lists 100 problems and summarizes the rest as a count', () => {
   const { problems } = check('IPAddressPool', { spec: { addresses: many((index) => index) } })
   assert.equal(problems.length, 101)
   assert.equal(
@@ -115,13 +120,13 @@ test('what is not listed is counted', () => {
   )
 })
 
-test('__proto__ as a label key is kept as a key', () => {
+test('validateStructure preserves __proto__ as a label key', () => {
   const result = check('L2Advertisement', parse('{"spec":{"nodeSelectors":[{"matchLabels":{"__proto__":"x"}}]}}'))
   assert.ok(result.ok)
   assert.equal(JSON.stringify(result.object['spec']), '{"nodeSelectors":[{"matchLabels":{"__proto__":"x"}}]}')
 })
 
-test('an object that contains itself is cut off by the schema', () => {
+test('validateStructure terminates on a self-referencing object', () => {
   const spec: Record<string, unknown> = { addresses: [] }
   spec['serviceAllocation'] = spec
   const { ok, problems } = check('IPAddressPool', { spec })

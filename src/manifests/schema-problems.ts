@@ -7,10 +7,12 @@ import type { Mismatch } from './mismatches.ts'
 import { advice, expected, found } from './schema-words.ts'
 import type { FieldPath, UnknownField } from './structural.ts'
 
-/** How many problems of one kind are listed. The last one then gives the number of the others. */
+/**
+ * Maximum number of problems listed per code for one object. A final problem gives the number of the remaining ones.
+ */
 const LISTED = 100
 
-/** One problem for each mismatch. */
+/** Converts an object's schema violations into problems with code `schema`, listing at most MAX_LISTED_PROBLEMS. */
 export function schemaProblems(mismatches: readonly Mismatch[], object: ObjectRef): Problem[] {
   return listed(mismatches, { severity: 'error', code: 'schema', object }, sentence)
 }
@@ -26,12 +28,15 @@ function listed<T extends Readonly<{ path: FieldPath }>>(all: readonly T[], sort
 }
 
 function sentence({ path, value, schema }: Mismatch): string {
-  // Some users write the password itself in place of passwordSecret, or of its name.
+  // The value is redacted, because some users put the password itself into passwordSecret or its name.
   const secret = path.some((part) => part === 'password' || part === 'passwordSecret')
   return `this is ${found(value, secret)}, expected ${expected(schema)}; ${advice(value, schema)}`
 }
 
-/** `other` returns another version of this kind that has the field, if there is one. */
+/**
+ * Converts an object's unknown fields into warnings with a suggested fix. `findOtherVersion` returns another API
+ * version of the kind that has the field, if any.
+ */
 export function unknownProblems(
   fields: readonly UnknownField[],
   object: ObjectRef,
@@ -43,7 +48,7 @@ export function unknownProblems(
   })
 }
 
-/** Fields that end up beside metadata if a line is indented too little. */
+/** Metadata fields that end up at the top level if they are indented too little. */
 const OF_METADATA: ReadonlySet<string | number> = new Set(['annotations', 'labels', 'name', 'namespace'])
 
 function hint(path: FieldPath, known: readonly string[], version: string | undefined): string {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Describes what a schema expects, what a user wrote, and how to correct it. */
+/** Formats the parts of a schema error message: the actual value, the expected value and a suggested fix. */
 
 import { nearest } from '../lib/nearest.ts'
 import { isRecord } from '../lib/unchecked.ts'
@@ -8,7 +8,10 @@ import { type Structural } from './structural.ts'
 const CLIP = 60
 const INT32 = { minimum: -(2 ** 31), maximum: 2 ** 31 - 1 }
 
-/** The value that was found. Only the type of `secret` values is named, because problems end up in logs. */
+/**
+ * Describes the actual value for a schema error message. For a `secret` value only the type is named, because problems
+ * are logged.
+ */
 export function found(value: unknown, secret: boolean): string {
   if (value === undefined) return 'missing'
   if (value === null) return 'empty (null)'
@@ -19,6 +22,7 @@ export function found(value: unknown, secret: boolean): string {
   return `the string ${JSON.stringify(value.length > CLIP ? `${value.slice(0, CLIP)}…` : value)}`
 }
 
+/** Describes the values that a schema accepts, such as "a whole number from 1 to 16384", for an error message. */
 export function expected(schema: Structural): string {
   if (schema.description) return schema.description
   switch (schema.type) {
@@ -49,7 +53,7 @@ function expectedString({ enum: words, format, pattern, minLength, maxLength }: 
   return maxLength === undefined ? 'a string' : `a string of at most ${maxLength} characters`
 }
 
-/** How to correct the value, in as few changes as possible. */
+/** Returns a hint that describes the smallest change that makes a value satisfy its schema. */
 export function advice(value: unknown, schema: Structural): string {
   if (value === undefined) return 'add it'
   if (value === null) return 'fill it in or remove it'

@@ -17,37 +17,37 @@ const text = ({ problems }: Structure) => problems.map(({ severity, field, messa
 
 const DEFAULTS: [name: string, checked: () => Structure, spec: unknown][] = [
   [
-    'a pool is assigned from automatically',
+    'defaults autoAssign of a pool to true',
     () => pool({ addresses: [] }),
     { addresses: [], autoAssign: true, avoidBuggyIPs: false },
   ],
   [
-    'null is as good as absent',
+    'treats null as an absent field',
     () => pool({ addresses: [], autoAssign: null, serviceAllocation: null }),
     { addresses: [], autoAssign: true, avoidBuggyIPs: false },
   ],
   [
-    'what is written stays',
+    'keeps explicit values instead of defaults',
     () => pool({ addresses: [], autoAssign: false, avoidBuggyIPs: true }),
     { addresses: [], autoAssign: false, avoidBuggyIPs: true },
   ],
   [
-    'an advertisement announces single addresses',
+    'defaults the aggregation lengths to /32 and /128',
     () => check('BGPAdvertisement', { spec: {} }),
     { aggregationLength: 32, aggregationLengthV6: 128 },
   ],
   [
-    'a peer listens on 179',
+    'defaults the peerPort of a v1beta2 BGPPeer to 179',
     () => v1beta2({ myASN: 1 }),
     { myASN: 1, peerPort: 179, disableMP: false, dualStackAddressFamily: false },
   ],
   [
-    'an old peer has no default port',
+    'sets no default peerPort for a v1beta1 BGPPeer',
     () => check('BGPPeer', { spec: { myASN: 1, peerASN: 2, peerAddress: 'a' } }),
     { myASN: 1, peerASN: 2, peerAddress: 'a' },
   ],
   [
-    'defaults of a section come in only with the section',
+    'applies nested defaults only if their parent field is present',
     () => v1beta2({ myASN: 1, passwordSecret: { name: 's' }, gracefulRestart: { enabled: true } }),
     {
       myASN: 1,
@@ -58,10 +58,10 @@ const DEFAULTS: [name: string, checked: () => Structure, spec: unknown][] = [
       gracefulRestart: { enabled: true, restartTime: '120s' },
     },
   ],
-  ['without spec there is nothing to fill in', () => check('L2Advertisement', {}), undefined],
+  ['applies no defaults without a spec', () => check('L2Advertisement', {}), undefined],
 ]
 for (const [name, checked, spec] of DEFAULTS) {
-  test(`defaults: ${name}`, () => {
+  test(`validateStructure ${name}`, () => {
     const result = checked()
     assert.deepEqual(result.problems, [])
     assert.ok(result.ok)
@@ -71,7 +71,7 @@ for (const [name, checked, spec] of DEFAULTS) {
 
 const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][] = [
   [
-    'a number in quotes',
+    'a quoted number',
     () => v1beta2({ myASN: '64500' }),
     [
       [
@@ -93,7 +93,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
     ],
   ],
   [
-    'a fraction',
+    'a fractional number',
     () => v1beta2({ myASN: 1.5 }),
     [
       [
@@ -104,12 +104,12 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
     ],
   ],
   [
-    'yes for true',
+    '"yes" instead of a boolean',
     () => pool({ addresses: [], autoAssign: 'yes' }),
     [['error', 'spec.autoAssign', 'this is the string "yes", expected true or false; write true, without quotes']],
   ],
   [
-    'a bare address for a list',
+    'a single address instead of a list',
     () => pool({ addresses: '192.0.2.0/24' }),
     [
       [
@@ -120,12 +120,12 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
     ],
   ],
   [
-    'a number for text',
+    'a number instead of a string',
     () => check('Community', { spec: { communities: [{ name: 'a', value: 64512.1 }] } }),
     [['error', 'spec.communities[0].value', 'this is the number 64512.1, expected a string; put it in quotes']],
   ],
   [
-    'a misspelt word',
+    'a misspelled enum value',
     () => v1beta2({ myASN: 1, dynamicASN: 'Externl' }),
     [
       [
@@ -136,12 +136,12 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
     ],
   ],
   [
-    'an empty entry',
+    'a null list entry',
     () => pool({ addresses: ['192.0.2.0/24', null] }),
     [['error', 'spec.addresses[1]', 'this is empty (null), expected a string; fill it in or remove it']],
   ],
   [
-    'a missing section',
+    'a missing spec',
     () => check('IPAddressPool', {}),
     [
       [
@@ -152,7 +152,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
     ],
   ],
   [
-    'a misspelt required field',
+    'a misspelled required field',
     () => pool({ adresses: [] }),
     [
       ['error', 'spec.addresses', 'this is missing, expected a list of strings; add it'],
@@ -160,7 +160,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
     ],
   ],
   [
-    'a field of the other version',
+    'a field of another API version',
     () => check('BGPPeer', { spec: { myASN: 1, peerASN: 2, peerAddress: 'a', vrf: 'red' } }),
     [
       [
@@ -182,22 +182,22 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
     ],
   ],
   [
-    'a section that does not exist',
+    'an unknown top-level field',
     () => check('L2Advertisement', { Spec: {} }),
     [['warning', 'Spec', 'there is no field Spec here, and kubectl refuses it; did you mean spec?']],
   ],
   [
-    'what belongs in metadata',
+    'a metadata field at the top level',
     () => check('L2Advertisement', { labels: {} }),
     [['warning', 'labels', 'there is no field labels here, and kubectl refuses it; move it into metadata']],
   ],
   [
-    'a label that is no text',
+    'a label value that is not a string',
     () => check('L2Advertisement', { metadata: { name: 'a', labels: { 'example.com/zone': true } } }),
     [['error', 'metadata.labels["example.com/zone"]', 'this is the boolean true, expected a string; put it in quotes']],
   ],
   [
-    'a name that would leave its folder',
+    'a name with a path traversal',
     () => check('L2Advertisement', { metadata: { name: '../../etc/passwd' } }),
     [
       [
@@ -208,7 +208,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
     ],
   ],
   [
-    'no name',
+    'a missing name',
     () => check('L2Advertisement', { metadata: { generateName: 'a-' } }),
     [
       [
@@ -219,7 +219,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
     ],
   ],
   [
-    'no metadata',
+    'missing metadata',
     () => check('L2Advertisement', { metadata: null }),
     [
       [
@@ -230,12 +230,12 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
     ],
   ],
   [
-    'a password is not repeated',
+    'a numeric password, without echoing it',
     () => v1beta2({ myASN: 1, password: 12345 }),
     [['error', 'spec.password', 'this is a number, expected a string; put it in quotes']],
   ],
   [
-    'a password in the place of its Secret is not repeated',
+    'a password in passwordSecret, without echoing it',
     () => v1beta2({ myASN: 1, passwordSecret: 'hunter2' }),
     [
       [
@@ -246,7 +246,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
     ],
   ],
   [
-    'a long value is cut short',
+    'a long invalid value, truncating it',
     () => v1beta2({ myASN: 1, nodeSelectors: 'x'.repeat(1e6) }),
     [
       [
@@ -257,7 +257,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
     ],
   ],
   [
-    'the kind of old',
+    'the obsolete AddressPool kind',
     () => check('AddressPool', {}),
     [
       [
@@ -268,7 +268,7 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
     ],
   ],
   [
-    'a misspelt kind',
+    'a misspelled kind',
     () => check('IPAdressPool', {}),
     [['error', 'kind', 'metallb.io has no kind IPAdressPool; did you mean IPAddressPool?']],
   ],
@@ -284,31 +284,31 @@ const SENTENCES: [name: string, checked: () => Structure, expected: string[][]][
     ],
   ],
   [
-    'a kind of metallb.io in the group of fleets',
+    'a metallb.io kind in the fleet API group',
     () => check('IPAddressPool', {}, 'fleet.metallb.io/v1alpha1'),
     [['error', 'apiVersion', 'IPAddressPool has no version fleet.metallb.io/v1alpha1; use metallb.io/v1beta1']],
   ],
   [
-    'a GlobalService in the group of the other kinds',
+    'a GlobalService in the metallb.io group',
     () => check('GlobalService', {}),
     [['error', 'apiVersion', 'GlobalService has no version metallb.io/v1beta1; use fleet.metallb.io/v1alpha1']],
   ],
   [
-    'an unknown kind in the group of fleets',
+    'an unknown kind in the fleet API group',
     () => check('Cluster', {}, 'fleet.metallb.io/v1alpha1'),
     [['error', 'kind', 'fleet.metallb.io has no kind Cluster; use one of GlobalService']],
   ],
   [
-    'an unknown version',
+    'an unknown API version',
     () => check('BGPPeer', {}, 'metallb.io/v1'),
     [['error', 'apiVersion', 'BGPPeer has no version metallb.io/v1; use metallb.io/v1beta1 or metallb.io/v1beta2']],
   ],
 ]
 for (const [name, checked, expected] of SENTENCES) {
-  test(`problems: ${name}`, () => assert.deepEqual(text(checked()), expected))
+  test(`validateStructure explains ${name}`, () => assert.deepEqual(text(checked()), expected))
 }
 
-test('all problems of an object are reported at once', () => {
+test('validateStructure reports all problems of an object at once', () => {
   const fields = v1beta2({ peerASN: -1, peerPort: 0, vrf: 1, nodeSelectors: [{ matchLabels: { a: 1, b: 2 } }, 'x'] })
   assert.deepEqual(fields.problems.map(({ field }) => field).toSorted(), [
     'spec.myASN',
@@ -321,7 +321,7 @@ test('all problems of an object are reported at once', () => {
   ])
 })
 
-test('unknown fields are left out, at every depth, and the input stays as it was', () => {
+test('validateStructure prunes unknown fields at every depth without modifying its input', () => {
   const spec = { addresses: [], serviceAllocation: { priority: 1, prio: 2 }, zone: { deep: {} } }
   const before = structuredClone(spec)
   const result = pool(spec)
@@ -342,13 +342,13 @@ test('unknown fields are left out, at every depth, and the input stays as it was
   assert.deepEqual(spec, before)
 })
 
-test('labels and annotations are there even if nobody wrote them', () => {
+test('validateStructure defaults labels and annotations to empty maps', () => {
   const result = check('L2Advertisement', { metadata: { name: 'a', labels: null, creationTimestamp: null } })
   assert.ok(result.ok)
   assert.deepEqual(result.object.metadata, { name: 'a', namespace: '', labels: {}, annotations: {} })
 })
 
-test('problems name the object they are told to name', () => {
+test('validateStructure attributes problems to the given reference, or to the object by default', () => {
   const ref = { kind: 'IPAddressPool', namespace: 'n', name: 'other' }
   const object: KubeObject = { apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata: META }
   assert.deepEqual(validateStructure(object, ref).problems[0]?.object, ref)
@@ -359,19 +359,19 @@ test('problems name the object they are told to name', () => {
   })
 })
 
-test('objects of other groups pass through untouched', () => {
+test('validateStructure returns objects of other API groups unchanged', () => {
   for (const apiVersion of ['v1', 'apps/v1', 'frrk8s.metallb.io/v1beta1', 'metallb.io.example.com/v1']) {
     const object: KubeObject = { apiVersion, kind: 'BGPPeer', metadata: META, spec: null }
     assert.deepEqual(validateStructure(object), { ok: true, object, problems: [] })
   }
 })
 
-test('the free addresses of an unbounded pool are a valid count', () => {
+test("validateStructure accepts the maximum int64 as a pool's available address count", () => {
   const status = JSON.parse('{"assignedIPv4":0,"assignedIPv6":0,"availableIPv4":0,"availableIPv6":9223372036854775807}')
   assert.deepEqual(check('IPAddressPool', { spec: { addresses: [] }, status }).problems, [])
 })
 
-test('every code that is reported is a listed one', () => {
+test('validateStructure reports exactly the codes in SCHEMA_PROBLEM_CODES', () => {
   const codes = [pool({ x: 1 }), check('Pool', {})].flatMap(({ problems }) => problems.map(({ code }) => code))
   assert.deepEqual([...new Set(codes)].toSorted(), [...SCHEMA_CODES].toSorted())
 })

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Treats objects of our API groups from files as the API server treats those that are written to it: removes unknown fields,
- * sets defaults, and checks types, ranges and required fields, by the same CRDs. The model enforces the CEL rules of
- * the CRDs, for objects from any source.
+ * Validates MetalLB objects from files against the CRD schemas, as the API server does on a write: prunes unknown
+ * fields, applies defaults, and checks types, ranges and required fields. The CRDs' CEL rules are enforced by the
+ * model, for objects from any source.
  */
 import { nearest } from '../lib/nearest.ts'
 import type { KubeObject, ObjectMeta } from '../lib/object.ts'
@@ -15,13 +15,16 @@ import { OBJECT_META } from './object-meta.ts'
 import { schemaProblems, unknownProblems } from './schema-problems.ts'
 import { conform, type FieldPath, type Structural, schemaAt, type UnknownField } from './structural.ts'
 
-/** Codes of the problems found here; docs/errors.md explains them. */
+/** Problem codes of CRD schema validation, documented in docs/errors.md. */
 export const SCHEMA_CODES = ['schema', 'unknownField', 'unknownKind'] as const
 
-/** All kinds of our API groups. */
+/** All kinds for which this project defines CRDs. */
 export const METALLB_KINDS: ReadonlySet<string> = new Set(Object.values(CRD_SCHEMAS).flatMap(Object.keys))
 
-/** For a valid object `problems` are warnings. `rest` identifies an invalid one, with its valid spec.nodeSelectors. */
+/**
+ * Result of validating an object against its CRD schema. For a valid object, `problems` holds only warnings. For an
+ * invalid one, `rest` holds its identity and, if they are valid, its spec.nodeSelectors.
+ */
 export type Structure =
   | Readonly<{ ok: true; object: KubeObject; problems: Problem[] }>
   | Readonly<{ ok: false; rest: KubeObject; problems: Problem[] }>
@@ -29,9 +32,9 @@ export type Structure =
 type GroupVersion = Readonly<{ group: string; version: string }>
 
 /**
- * Checks the structure of an object of one of our API groups, and returns a copy with defaults and without unknown fields. Objects of
- * other groups are returned unchanged. `ref`: the object that problems name. `isWritten`: the object is being written,
- * so its status is dropped before values are checked, as by the API server.
+ * Validates a MetalLB object against its CRD schema and returns a copy with defaults applied and unknown fields pruned.
+ * Objects of other API groups are returned unchanged. Problems refer to `ref`. With `dropStatus`, the status is removed
+ * before validation, as the API server does on a write.
  */
 export function validateStructure(
   object: KubeObject,
@@ -71,11 +74,11 @@ function selectionOf(copy: unknown, wrong: readonly Mismatch[]): Readonly<{ spec
   return isWrong ? {} : { spec: { nodeSelectors: spec['nodeSelectors'] } }
 }
 
-/** An object that the schema accepts: a file need not have labels. */
+/** An object that passed schema validation. Its metadata may be partial, because a manifest can omit labels. */
 type Checked = Omit<KubeObject, 'metadata'> &
   Readonly<{ apiVersion: string; kind: string; metadata: Partial<ObjectMeta> & Readonly<{ name: string }> }>
 
-/** Without mismatches, the value has the type that the schema describes. */
+/** Narrows a value to the type that its schema describes if there are no violations. */
 function isChecked(_copy: unknown, wrong: readonly Mismatch[]): _copy is Checked {
   return wrong.length === 0
 }
@@ -111,7 +114,7 @@ const ADDRESS_POOL =
   'AddressPool was replaced by IPAddressPool; move its spec.addresses to an IPAddressPool, ' +
   'and announce that with an L2Advertisement (protocol layer2) or a BGPAdvertisement (protocol bgp)'
 
-/** The CRD's schema with the rules for metadata, which CRDs leave to the API server. */
+/** Adds the ObjectMeta schema to a CRD schema, because CRDs leave metadata validation to the API server. */
 function withRulesForMetadata(crd: Structural = { type: 'object' }): Structural {
   return {
     ...crd,

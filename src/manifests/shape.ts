@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks what every Kubernetes object must have: apiVersion, kind and metadata. */
+/** Describes why a manifest lacks a valid apiVersion, kind or metadata, which every Kubernetes object must have. */
 
 import type { Diagnostic } from '../lib/diagnostic.ts'
 import type { KubeObject, ObjectMeta } from '../lib/object.ts'
@@ -12,7 +12,10 @@ import { quoted } from './text.ts'
 export type Misshapen = Diagnostic<ManifestCode> & Readonly<{ object: ObjectRef; field: string }>
 export type Shaped = Readonly<{ ok: true; object: KubeObject }> | Readonly<{ ok: false; flaw: Misshapen }>
 
-/** `namespace`: the one of metallb.io objects that name none. */
+/**
+ * Validates the apiVersion, kind and metadata of a parsed document and returns it as a Kubernetes object. `namespace`
+ * is the default for metallb.io objects.
+ */
 export function toObject(value: unknown, namespace: string): Shaped {
   if (!isRecord(value)) return nothing('', `this document is ${nameOfType(value)}; expected a Kubernetes object`)
   const { apiVersion, kind, metadata } = value
@@ -23,7 +26,7 @@ export function toObject(value: unknown, namespace: string): Shaped {
   if (!place.ok) return place
   const rest = restOf(place.ref, metadata)
   if (!rest.ok) return rest
-  // The schema of an object of ours checks the rest of its metadata. Nothing reads that of others.
+  // The remaining metadata of a MetalLB object is kept for schema validation. That of other objects is never read.
   const unread = isOurs(apiVersion) ? metadata : {}
   const meta: ObjectMeta = { ...unread, name: place.ref.name, namespace: place.ref.namespace, ...rest.meta }
   return { ok: true, object: { ...value, apiVersion, kind, metadata: meta } }
@@ -73,11 +76,11 @@ function shown(value: unknown): string {
   return typeof value === 'string' ? value : JSON.stringify(value)
 }
 
-// RFC 1123 labels as Kubernetes checks them; a subdomain is labels joined by dots.
+// These match RFC 1123 labels as Kubernetes validates them. A subdomain is a sequence of labels joined by dots.
 const DNS_LABEL = /^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/
 const DNS_SUBDOMAIN = /^[a-z0-9](?:[-a-z0-9]*[a-z0-9])?(?:\.[a-z0-9](?:[-a-z0-9]*[a-z0-9])?)*$/
 
-/** All kinds that we read have DNS names. */
+/** Reports whether a name is valid: a DNS label for a Service, and a DNS subdomain for all other relevant kinds. */
 function isName(name: string, kind: string): boolean {
   return kind === 'Service' ? DNS_LABEL.test(name) : name.length <= 253 && DNS_SUBDOMAIN.test(name)
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The files that the controller writes: `.status/<plural kind>/<namespace>.<name>.json`, one object per file.
+ * Status files that the controller writes, one per object: `.status/<plural kind>/<namespace>.<name>.json`.
  *
- * A file is written under a temporary name and then renamed, so that a reader finds the old or the new one, even if the
- * controller is killed. Temporary files are in `.status/.tmp`, on the same file system but outside the directories that
- * speakers watch. A power failure may cost the last seconds: nothing is synced. Writes are synchronous: each takes some
- * 50 µs, and memory and disk never differ between turns of the event loop.
+ * Each file is written under a temporary name and renamed atomically, so a reader sees the old or the new version even
+ * if the controller is killed. Temporary files are in `.status/.tmp`, on the same file system but outside the
+ * directories that speakers watch. Nothing is fsynced, so a power failure may lose the last few seconds. Writes are
+ * synchronous: each takes about 50 µs, and memory and disk never differ between event loop iterations.
  */
 import { hash } from 'node:crypto'
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -14,22 +14,25 @@ import { errnoOf } from '../lib/fault.ts'
 import type { ObjectRef } from '../lib/problem.ts'
 import { attemptWrite } from './faults.ts'
 
-/** Paths are relative to `.status`. Every method throws a Fault if it fails. */
+/**
+ * Writes, lists and removes the files in the `.status` directory. Paths are relative to it, and a failed write throws
+ * OperationalError.
+ */
 export class StatusFiles {
   readonly root: string
   #counter = 0
 
-  /** `dir`: the directory of manifests. */
+  /** Creates the store for the manifest directory `dir`. */
   constructor(dir: string) {
     this.root = join(dir, '.status')
   }
 
-  /** Creates the directories that others watch. */
+  /** Creates the status directories that other processes watch. */
   prepare(): void {
     for (const folder of ['services', 'events']) attemptWrite(join(this.root, folder), mkdir)
   }
 
-  /** Removes the temporary files of a killed controller. Only the holder of the lock may call this. */
+  /** Removes the temporary files left by a killed controller. The caller must hold the directory lock. */
   clean(): void {
     this.remove('.tmp')
     attemptWrite(join(this.root, '.tmp'), mkdir)
@@ -44,7 +47,7 @@ export class StatusFiles {
         renameSync(temporary, target)
       } catch (thrown) {
         if (errnoOf(thrown) !== 'ENOENT') throw thrown
-        // Somebody has removed .status, or this is the first object of its kind.
+        // Either .status was deleted, or this is the first object of its kind.
         mkdir(dirname(target))
         mkdir(dirname(temporary))
         writeFileSync(temporary, text)
@@ -58,7 +61,7 @@ export class StatusFiles {
     attemptWrite(join(this.root, path), (target) => rmSync(target, { recursive: true, force: true }))
   }
 
-  /** The paths of the files in a directory; empty if it does not exist. */
+  /** Returns the paths of the files in a status directory, or an empty list if it does not exist. */
   list(folder: string): string[] {
     try {
       const names = readdirSync(join(this.root, folder))
@@ -74,22 +77,28 @@ function mkdir(path: string): void {
   mkdirSync(path, { recursive: true })
 }
 
-/** The directory of a kind: its plural in lower case, as in the API's paths. */
+/** Returns the name of a kind's status directory: its lowercase plural, as in API paths. */
 export function folderOf(kind: string): string {
   const lower = kind.toLowerCase()
   if (lower.endsWith('status')) return `${lower}es`
   return lower.endsWith('y') ? `${lower.slice(0, -1)}ies` : `${lower}s`
 }
 
-/** The path of the file about an object. */
+/** Returns the path of an object's status file, relative to `.status`. */
 export function statusPath(ref: ObjectRef): string {
   return join(folderOf(ref.kind), fileNameOf(ref))
 }
 
-/** NAME_MAX of Linux file systems is 255 bytes; Kubernetes' names go up to 63 + 253. */
+/**
+ * Maximum length of a file name on Linux (NAME_MAX). A Kubernetes namespace and name can have up to 63 + 253
+ * characters.
+ */
 const MAX_NAME_BYTES = 255
 
-/** `namespace.name.json`. A name that is too long for a file is cut, and made unique by a hash. */
+/**
+ * Returns the file name `namespace.name.json` for an object. A name that would be too long is truncated and made unique
+ * with a hash.
+ */
 export function fileNameOf({ namespace, name }: Pick<ObjectRef, 'namespace' | 'name'>, suffix = ''): string {
   const full = `${namespace}.${name}${suffix}.json`
   if (Buffer.byteLength(full) <= MAX_NAME_BYTES) return full

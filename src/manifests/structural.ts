@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Does with a custom resource what the API server does before validation: removes unknown fields and nulls, and sets
- * defaults. It works on a copy. The schema limits the depth, so hostile nesting is never followed.
+ * Pruning and defaulting of custom resources, as the API server does before validation: removes unknown fields and
+ * nulls, and applies defaults. The schema bounds the recursion depth, so malicious nesting is never followed.
  */
 import { isRecord } from '../lib/unchecked.ts'
 
-/** The part of an OpenAPI v3 schema that our CRDs use (structural schemas: one type per level, no combinators). */
+/** The subset of OpenAPI v3 that the CRDs use: a structural schema, with one type per level and no combinators. */
 export type Structural = Readonly<{
   type: 'object' | 'array' | 'string' | 'integer' | 'boolean'
   description?: string
   properties?: Readonly<Record<string, Structural>>
-  /** For a map: the schema of its values. */
+  /** Schema of the values of a map. */
   additionalProperties?: Structural
   required?: readonly string[]
   items?: Structural
@@ -27,15 +27,15 @@ export type Structural = Readonly<{
   pattern?: string
 }>
 
-/** The path from the root of an object to a value in it. */
+/** The keys and array indexes that lead from the root of an object to a value in it. */
 export type FieldPath = readonly (string | number)[]
 
-/** A field that the schema does not have, and those that it has at this place. */
+/** A field that the schema does not define, with the names of the fields that it does define at that level. */
 export type UnknownField = Readonly<{ path: FieldPath; known: readonly string[] }>
 
 /**
- * A copy of `value` as the API server would store it. Values of the wrong type are kept, so that the validator can
- * report them. `onUnknown` is called for each field that is left out.
+ * Returns a copy of a value with unknown fields pruned and defaults applied, as the API server would store it. Values
+ * of the wrong type are kept so that validation can report them. `onUnknown` is called for each pruned field.
  */
 export function conform(
   value: unknown,
@@ -64,22 +64,25 @@ export function conform(
   return copy
 }
 
-/** Most values are scalars, which need no path of their own. */
+/** Reports whether a value is a scalar. Most values are, and skipping them avoids building a path for each. */
 const isScalar = (value: unknown) => typeof value !== 'object'
 
-/** The schema of one field or map entry. Only own properties count, so that `constructor` is unknown, too. */
+/**
+ * Returns the schema of a field or map entry, or undefined if it is unknown. Inherited properties such as `constructor`
+ * are unknown too.
+ */
 export function fieldSchema({ properties, additionalProperties }: Structural, key: string): Structural | undefined {
   return properties && Object.hasOwn(properties, key) ? properties[key] : additionalProperties
 }
 
-/** The schema at the end of a path, if there is one. */
+/** Returns the schema of the field at a path, or undefined if there is none. */
 export function schemaAt(root: Structural, path: FieldPath): Structural | undefined {
   let at: Structural | undefined = root
   for (const part of path) at = at && (typeof part === 'number' ? at.items : fieldSchema(at, part))
   return at
 }
 
-/** Assigning to `__proto__` would set the prototype, but a map may have it as an ordinary key. */
+/** Sets an own property. A plain assignment to `__proto__` would change the prototype, but it is a valid map key. */
 function setField(target: Record<string, unknown>, key: string, value: unknown): void {
   if (key === '__proto__') {
     Object.defineProperty(target, key, { value, enumerable: true, writable: true, configurable: true })

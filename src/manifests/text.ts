@@ -2,18 +2,21 @@
 import { isUtf8 } from 'node:buffer'
 import type { TextFlaw } from './codes.ts'
 
-// YAML 1.2 §5.1 and RFC 8259 §7 both refuse these; NUL is what UTF-16 without a mark looks like.
+// YAML 1.2 §5.1 and RFC 8259 §7 both forbid these characters. NUL usually indicates UTF-16 without a byte order mark.
 // oxlint-disable-next-line no-control-regex
 const CONTROL = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f]/
 
-/** Decodes the bytes of a file; a UTF-8 byte order mark is dropped. `flaw`: why the text cannot be used. */
+/**
+ * Decodes a manifest file as UTF-8 and drops a byte order mark. `diagnostic` is set if the file has another encoding or
+ * contains control characters.
+ */
 export function decodeText(bytes: Uint8Array): Readonly<{ text: string; flaw?: TextFlaw }> {
   const utf16 = utf16Of(bytes)
   if (utf16 !== null) {
     return { text: new TextDecoder(utf16).decode(bytes), flaw: notText('the file is UTF-16; save it as UTF-8', 0) }
   }
   const text = new TextDecoder('utf-8').decode(bytes)
-  // The text may also contain U+FFFD on purpose.
+  // Valid UTF-8 may also contain U+FFFD, so the bytes are checked as well.
   const replaced = text.indexOf('\ufffd')
   if (replaced >= 0 && !isUtf8(bytes))
     return { text, flaw: notText('these bytes are not UTF-8; save the file as UTF-8', replaced) }
@@ -32,7 +35,9 @@ function notText(message: string, offset: number): TextFlaw {
   return { severity: 'error', code: 'notText', message, offset }
 }
 
-/** A word from a user's text as a part of a sentence: short, on one line, and quoted if necessary. */
+/**
+ * Formats user-supplied text for use in a message: truncated to 80 characters, on one line, and quoted if necessary.
+ */
 export function quoted(word: string): string {
   return /^[\w./-]{1,80}$/.test(word) ? word : JSON.stringify(word.length > 80 ? `${word.slice(0, 80)}…` : word)
 }

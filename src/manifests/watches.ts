@@ -5,25 +5,28 @@ import { cannotWatch } from './faults.ts'
 type Watch = Readonly<{ id: string; watcher: FSWatcher }>
 
 /**
- * Watches directories by inotify, with one watch each. (`recursive` of node:fs does not follow links, and has a watch
- * for each file.)
+ * Watches directories for changes with one inotify watch each. The `recursive` option of node:fs is not used, because
+ * it does not follow symbolic links and needs one watch per file.
  */
 export class DirectoryWatches {
   readonly #watches = new Map<string, Watch>()
   readonly #wanted = new Set<string>()
   readonly #onChange: () => void
 
-  /** `onChange` is called at each sign of a change. */
+  /** Creates a watcher that calls `onChange` for every change notification. */
   constructor(onChange: () => void) {
     this.#onChange = onChange
   }
 
-  /** Watches a directory, if it exists, or only one name in it. Throws a Fault if that fails. */
+  /**
+   * Watches a directory if it exists, optionally for changes of a single entry only. Throws OperationalError
+   * `cannotWatch` on failure.
+   */
   add(dir: string, only?: string): void {
     const stat = statSync(dir, { throwIfNoEntry: false })
     if (!stat) return
     this.#wanted.add(dir)
-    // Another directory at the same path needs another watch.
+    // A directory that was replaced at the same path needs a new watch.
     const id = `${stat.dev}.${stat.ino}`
     if (this.#watches.get(dir)?.id === id) return
     this.#close(dir)
@@ -38,7 +41,7 @@ export class DirectoryWatches {
     }
   }
 
-  /** Ends the watches that were not added again since the last call. */
+  /** Closes the watches that have not been added again since the previous call. */
   sweep(): void {
     for (const dir of this.#watches.keys()) if (!this.#wanted.has(dir)) this.#close(dir)
     this.#wanted.clear()

@@ -19,12 +19,36 @@ const CASES: readonly (readonly [
   kept: Annotations,
   seen: Annotations,
 ])[] = [
-  ['a new annotation', { own: '1' }, [{ ours: 'a' }], { ours: 'a' }, { own: '1', ours: 'a' }],
-  ['a later write keeps what it does not name', {}, [{ ours: 'a' }, {}], { ours: 'a' }, { ours: 'a' }],
-  ['a changed annotation', {}, [{ ours: 'a' }, { ours: 'b' }], { ours: 'b' }, { ours: 'b' }],
-  ['a removed annotation', {}, [{ ours: 'a' }, { ours: null }], {}, {}],
-  ['one that the file has is hidden', { ours: 'old' }, [{ ours: null }], { ours: null }, {}],
-  ['one that the file has is replaced', { ours: 'old' }, [{ ours: 'new' }], { ours: 'new' }, { ours: 'new' }],
+  [
+    'status overlay adds a written annotation to those of the manifest',
+    { own: '1' },
+    [{ ours: 'a' }],
+    { ours: 'a' },
+    { own: '1', ours: 'a' },
+  ],
+  [
+    'status overlay keeps an annotation that a later write omits',
+    {},
+    [{ ours: 'a' }, {}],
+    { ours: 'a' },
+    { ours: 'a' },
+  ],
+  ['status overlay updates a changed annotation', {}, [{ ours: 'a' }, { ours: 'b' }], { ours: 'b' }, { ours: 'b' }],
+  ['status overlay drops a removed annotation', {}, [{ ours: 'a' }, { ours: null }], {}, {}],
+  [
+    'status overlay hides a manifest annotation that the controller removed',
+    { ours: 'old' },
+    [{ ours: null }],
+    { ours: null },
+    {},
+  ],
+  [
+    'status overlay overrides a manifest annotation that the controller set',
+    { ours: 'old' },
+    [{ ours: 'new' }],
+    { ours: 'new' },
+    { ours: 'new' },
+  ],
 ]
 for (const [name, own, writes, kept, seen] of CASES) {
   test(name, () => {
@@ -37,7 +61,7 @@ for (const [name, own, writes, kept, seen] of CASES) {
   })
 }
 
-test('without a written status the object is the one of the file', () => {
+test('applyStatusOverlay returns the manifest itself if no status was written', () => {
   const file = web({})
   assert.equal(overlay(file, undefined), file)
 })

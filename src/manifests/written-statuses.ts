@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the controller writes about objects: a status, and annotations. Every reader of the directory merges those of
- * Services into the Services of the manifests.
+ * Statuses and annotations that the controller writes in manifest directory mode. Every reader of the directory
+ * overlays them on the Services from the manifests.
  */
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
@@ -12,49 +12,67 @@ import { type FileReading, readFile } from './files.ts'
 import { isMetallb } from './kinds.ts'
 import { folderOf, type StatusFiles, statusPath } from './status-files.ts'
 
-/** `annotations`: null hides one that the manifest itself has (a copy from a cluster includes ours). */
+/**
+ * The status and annotations that the controller wrote for an object. A null annotation hides one in the manifest,
+ * because a manifest exported from a cluster includes MetalLB's annotations.
+ */
 export type Written = Readonly<{
   status: Readonly<Record<string, unknown>>
   annotations: Readonly<Record<string, string | null>>
 }>
 
-/** `written` has the last valid content of a file; `id` is that of the content that was read last. */
+/** A cached status file. `written` is its last valid content, and `id` identifies the content that was read last. */
 type Known = Readonly<{ id: string; written: Written | undefined; problem?: Problem; note?: KubeObject }>
 
-/** The kinds that users write into files and that get a status from us. */
+/** Kinds that users define in manifests and for which the controller writes a status. */
 const WITH_STATUS = ['Service', 'IPAddressPool', RESERVATION]
 
 const RESERVATIONS = 'ipam.metallb.io/v1alpha1'
 
+/**
+ * Reads and writes the status files of a manifest directory, and caches them for merging into the manifests' objects.
+ */
 export class WrittenStatuses {
   readonly #files: StatusFiles
-  /** The kinds whose files `refresh` reads. */
+  /** The kinds whose status files `refresh` reads. */
   readonly #kinds: readonly string[]
-  /** The files about these kinds, by path. */
+  /** Cached status files by path. */
   readonly #known = new Map<string, Known>()
 
-  /** A speaker also follows the statuses of AddressReservations. The controller writes them, and reads them only at its start. */
+  /**
+   * Creates the overlay. A speaker also tracks the statuses of AddressReservations; the controller writes those and
+   * reads them only at startup.
+   */
   constructor(files: StatusFiles, role: 'controller' | 'speaker' = 'controller') {
     this.#kinds = role === 'speaker' ? ['Service', RESERVATION] : ['Service']
     this.#files = files
   }
 
-  /** The directories below `.status` that `refresh` reads. */
+  /** The subdirectories of `.status` that `refresh` reads. */
   get folders(): readonly string[] {
     return this.#kinds.map(folderOf)
   }
 
-  /** The controller's own AddressReservations that `refresh` has read. They have no manifest, and `of` returns their status. */
+  /**
+   * Returns the controller's retention records that `refresh` has read. They have no manifest; `getStatus` returns
+   * their status.
+   */
   listNotes(): readonly KubeObject[] {
     return [...this.#known.values()].flatMap(({ note }) => note ?? [])
   }
 
-  /** What is written about an object of the manifests; undefined: nothing, or a kind that `refresh` does not read. */
+  /**
+   * Returns the status and annotations written for an object, or undefined if there are none or `refresh` does not read
+   * its kind.
+   */
   of(manifest: KubeObject): Written | undefined {
     return this.#known.get(statusPath(refOf(manifest)))?.written
   }
 
-  /** What an earlier controller wrote about AddressReservations, as objects without a spec. Unreadable files are left out. */
+  /**
+   * Reads the AddressReservation statuses that a previous controller wrote, as objects without a spec. Unreadable files
+   * are skipped.
+   */
   reservations(): readonly KubeObject[] {
     return this.#files.list(folderOf(RESERVATION)).flatMap((path) => {
       const reading = readFile(join(this.#files.root, path), undefined)
@@ -74,10 +92,14 @@ export class WrittenStatuses {
     return [...this.#known.values()].flatMap(({ problem }) => problem ?? [])
   }
 
-  /** `manifest`: the object as it is in the files. False: the object is gone. Throws a Fault if the write failed. */
+  /**
+   * Writes an object's status file; `manifest` is its current definition. Returns false if it is a Service that no
+   * longer exists. Throws OperationalError if the write fails.
+   */
   write(write: StatusWrite, manifest: KubeObject | undefined): boolean {
     const { kind, namespace, name } = write.object
-    // The Service was deleted meanwhile: a file now would give the address to a later one of that name.
+    // The Service was deleted in the meantime. A status file would hand its address to a later Service with the same
+    // name.
     if (kind === 'Service' && !manifest) return false
     const path = statusPath(write.object)
     if (isNote(write.object) && Object.keys(write.status).length === 0) {
@@ -88,24 +110,27 @@ export class WrittenStatuses {
     const { status, annotations } = written
     const apiVersion = manifest?.apiVersion ?? (kind === RESERVATION ? RESERVATIONS : 'metallb.io/v1beta1')
     this.#files.write(path, { apiVersion, kind, metadata: { name, namespace, annotations }, status })
-    // Our own write is not to be read as a change.
+    // Caching the write keeps the next refresh from reporting it as a change.
     if (kind === 'Service') this.#known.set(path, { id: '', written })
     return true
   }
 
-  /** The object is gone from the files, so what is written about it is removed. Throws a Fault. */
+  /** Removes the status file of an object that was deleted from the manifests. Throws OperationalError on failure. */
   forget(object: KubeObject): void {
     if (WITH_STATUS.includes(object.kind) || isMetallb(object.apiVersion)) this.#files.remove(statusPath(refOf(object)))
   }
 
-  /** Removes what is written about objects that were deleted while no controller was running. Throws a Fault. */
+  /**
+   * Removes the status files of objects that were deleted while no controller was running. Throws OperationalError on
+   * failure.
+   */
   sweep(existing: readonly ObjectRef[]): void {
     const wanted = new Set([...existing, ...this.reservations().map(refOf).filter(isNote)].map(statusPath))
     for (const path of WITH_STATUS.flatMap((kind) => this.#files.list(folderOf(kind))))
       if (!wanted.has(path)) this.#files.remove(path)
   }
 
-  /** Reads what has changed on disk. */
+  /** Reloads the status files that have changed on disk. */
   *refresh(): Generator<void> {
     const listed = this.folders.flatMap((folder) => this.#files.list(folder))
     const paths = new Set(listed.filter((path) => path.endsWith('.json')))
@@ -135,7 +160,7 @@ export class WrittenStatuses {
   }
 }
 
-/** Merges a Service with what the controller wrote about it. The written status takes precedence. */
+/** Merges an object's manifest with the status and annotations that the controller wrote, which take precedence. */
 export function overlay(manifest: KubeObject, written: Written | undefined): KubeObject {
   if (!written) return manifest
   const annotations = { ...manifest.metadata.annotations, ...written.annotations }
@@ -147,7 +172,10 @@ export function overlay(manifest: KubeObject, written: Written | undefined): Kub
   }
 }
 
-/** Replaces the status. Annotations are set one by one, and stay until they are removed. */
+/**
+ * Applies a status write to the previously written state. The status is replaced; annotations are merged by key and
+ * stay until they are removed.
+ */
 export function rewrite(
   before: Written | undefined,
   { status, annotations }: Pick<StatusWrite, 'status' | 'annotations'>,
@@ -161,7 +189,7 @@ export function rewrite(
   }
 }
 
-/** Null: the text is not what the controller writes into this file. */
+/** Parses a status file. Returns null if it is malformed or describes an object that does not belong at this path. */
 function parse(text: string, path: string): Readonly<{ ref: ObjectRef; written: Written }> | null {
   const { status, metadata } = fieldsOf(parsedJson(text))
   const { annotations = {} } = fieldsOf(metadata)

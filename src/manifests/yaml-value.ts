@@ -1,23 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Converts YAML nodes into plain values, as kubectl converts YAML into JSON: keys become strings, the last of several
- * equal keys counts, and aliases and `<<` are copied. Copies are counted, so that a few lines of aliases cannot grow
- * without bound.
+ * Converts YAML nodes to plain values the way kubectl converts YAML to JSON: keys become strings, the last duplicate
+ * key wins, and aliases and `<<` merges are expanded. Alias expansion is limited to prevent "billion laughs" attacks.
  */
 import { type Alias, isAlias, isCollection, isMap, isNode, isScalar, type Node, type YAMLMap } from 'yaml'
 import { isRecord } from '../lib/unchecked.ts'
 import type { TextFlaw } from './codes.ts'
 import { quoted } from './text.ts'
 
-/** Kubernetes' own objects have about 20 levels. Functions that recurse over values rely on this limit. */
+/**
+ * Maximum nesting depth of a manifest. Kubernetes objects have about 20 levels. Recursive functions rely on this limit.
+ */
 export const MAX_DEPTH = 100
 
 export const TOO_DEEP = `more than ${MAX_DEPTH} levels of nesting; no Kubernetes object is that deep`
 
-/** How many nodes the aliases of one document may copy. Real manifests with anchors copy some dozens. */
+/**
+ * Maximum number of nodes that alias expansion may copy in one document. Real manifests with anchors copy a few dozen.
+ */
 const MAX_COPIED_NODES = 10_000
 
-/** More repeated keys than this in one document have a common cause, which the first ones show. */
+/** Maximum number of duplicate key warnings per document. Beyond it, they share a cause that the first ones reveal. */
 const LISTED = 100
 
 type Reading = {
@@ -25,13 +28,16 @@ type Reading = {
   error: TextFlaw | null
   anchors: Map<string, Node>
   depth: number
-  /** The alias that is being read, or the outermost of several. */
+  /** The outermost alias that is being expanded, if any. */
   alias: Alias | null
-  /** The number of nodes that aliases have copied so far. */
+  /** Number of nodes that alias expansion has copied so far. */
   copied: number
 }
 
-/** The value of a document's contents; null if there is an error. */
+/**
+ * Converts the root node of a YAML document to a JSON value, with any diagnostics. The value is null if there is an
+ * error.
+ */
 export function toValue(contents: Node | null): Readonly<{ value: unknown; flaws: readonly TextFlaw[] }> {
   const reading: Reading = { warnings: [], error: null, anchors: new Map(), depth: 0, alias: null, copied: 0 }
   const value = read(contents, reading)
@@ -48,7 +54,7 @@ function read(node: unknown, reading: Reading): unknown {
   if (!isScalar(node) && !isCollection(node)) return null
   if (node.anchor !== undefined) reading.anchors.set(node.anchor, node)
   if (isScalar(node)) return node.value
-  // The parser has checked the nesting in the text, but not that of aliases.
+  // The parser has checked the nesting depth of the text, but not that of expanded aliases.
   if (reading.depth === MAX_DEPTH) return refuse(node, { code: 'tooDeep', message: TOO_DEEP }, reading)
   reading.depth++
   const value = isMap(node) ? readMap(node, reading) : node.items.map((item) => read(item, reading))
@@ -74,7 +80,7 @@ function readMap(map: YAMLMap, reading: Reading): Record<string, unknown> {
   const merged: unknown[] = []
   const repeated: { name: string; key: unknown }[] = []
   for (const { key, value } of map.items) {
-    // The library marks the key `<<` by a symbol.
+    // The yaml library represents the merge key `<<` as a symbol.
     if (isScalar(key) && typeof key.value === 'symbol') {
       merged.push(read(value, reading))
       continue
@@ -88,7 +94,7 @@ function readMap(map: YAMLMap, reading: Reading): Record<string, unknown> {
     for (const [name, value] of Object.entries(isRecord(source) ? source : {}))
       if (!entries.has(name)) entries.set(name, value)
   }
-  // fromEntries defines own properties, so a key named __proto__ is an ordinary key.
+  // Object.fromEntries defines own properties, so `__proto__` is an ordinary key.
   return Object.fromEntries(entries)
 }
 
@@ -99,7 +105,10 @@ function readKey(key: unknown, reading: Reading): string {
   return ''
 }
 
-/** One warning for each mapping. At the top of a document a missing `---` above the first of the keys is the cause. */
+/**
+ * Records one warning for the duplicate keys of a mapping. At the top level of a document, the likely cause is a
+ * missing `---` before the first of them.
+ */
 function warnAbout(repeated: readonly Readonly<{ name: string; key: unknown }>[], reading: Reading): void {
   const [first] = repeated
   if (!first || reading.warnings.length >= LISTED) return
@@ -115,7 +124,7 @@ function refuse(node: unknown, flaw: Pick<TextFlaw, 'code' | 'message'>, reading
   return null
 }
 
-/** Where a node begins. */
+/** Returns the character offset at which a YAML node starts. */
 export function offsetOf(node: unknown): number {
   return isNode(node) ? (node.range?.[0] ?? 0) : 0
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { readYaml } from './yaml.ts'
 
-// The value of a plain scalar for kubectl: YAML 1.1 for booleans and octal numbers, YAML 1.2 for the rest.
+// Scalars as kubectl parses them: YAML 1.1 for booleans and octal numbers, and YAML 1.2 for everything else.
 const SCALARS: readonly (readonly [string, unknown])[] = [
   ['64500:50', '64500:50'],
   ['12:30:45', '12:30:45'],
@@ -48,7 +48,7 @@ const SCALARS: readonly (readonly [string, unknown])[] = [
   ['>-\n  one\n  line\n', 'one line'],
 ]
 for (const [text, value] of SCALARS) {
-  test(`a value written as ${JSON.stringify(text)} is ${JSON.stringify(value)}`, () => {
+  test(`parseYamlDocument parses the value ${JSON.stringify(text)} as ${JSON.stringify(value)}`, () => {
     const found = readYaml(`value: ${text}`)
     assert.deepEqual([found.value, found.flaws], [{ value }, []])
   })
@@ -56,14 +56,26 @@ for (const [text, value] of SCALARS) {
 
 const DOCUMENTS: readonly (readonly [string, string, unknown])[] = [
   ['nothing', '', null],
-  ['only a comment', '# a\n', null],
-  ['an anchor and its alias', 'a: &x [1]\nb: *x', { a: [1], b: [1] }],
-  ['an anchor that is set again', 'a: &x 1\nb: &x 2\nc: *x', { a: 1, b: 2, c: 2 }],
-  ['a merge; own keys count more', 'a: &x {p: 1, q: 2}\nb: {<<: *x, q: 3}', { a: { p: 1, q: 2 }, b: { q: 3, p: 1 } }],
-  ['a quoted merge key is a key', '"<<": 1', { '<<': 1 }],
-  ['keys that are no text', '1: a\ntrue: b\n0x10: c', { 1: 'a', true: 'b', 16: 'c' }],
-  ['lines ended as on Windows', 'a: 1\r\nb:\r\n- c\r\n', { a: 1, b: ['c'] }],
-  ['a closing bracket at the margin', 'a: [\n  b\n]\n', { a: ['b'] }],
+  ['parseYamlDocument returns null for a document with only a comment', '# a\n', null],
+  ['parseYamlDocument expands an alias', 'a: &x [1]\nb: *x', { a: [1], b: [1] }],
+  [
+    'parseYamlDocument resolves an alias to the latest definition of its anchor',
+    'a: &x 1\nb: &x 2\nc: *x',
+    { a: 1, b: 2, c: 2 },
+  ],
+  [
+    'parseYamlDocument lets explicit keys override merged keys',
+    'a: &x {p: 1, q: 2}\nb: {<<: *x, q: 3}',
+    { a: { p: 1, q: 2 }, b: { q: 3, p: 1 } },
+  ],
+  ['parseYamlDocument treats a quoted merge key as an ordinary key', '"<<": 1', { '<<': 1 }],
+  [
+    'parseYamlDocument converts number and boolean keys to strings',
+    '1: a\ntrue: b\n0x10: c',
+    { 1: 'a', true: 'b', 16: 'c' },
+  ],
+  ['parseYamlDocument accepts CRLF line endings', 'a: 1\r\nb:\r\n- c\r\n', { a: 1, b: ['c'] }],
+  ['parseYamlDocument accepts an unindented closing bracket', 'a: [\n  b\n]\n', { a: ['b'] }],
 ]
 for (const [name, text, expected] of DOCUMENTS) {
   test(name, () => {
@@ -81,22 +93,28 @@ for (let level = 1; level < 12; level++) {
 const ladder = ['a0: &a0 [x]', ...Array.from({ length: 150 }, (_, i) => `a${i + 1}: &a${i + 1} [*a${i}]`)]
 
 const FLAWS: readonly (readonly [name: string, text: string, code: string, offset: number, message: RegExp])[] = [
-  ['a tab that indents', 'a:\n\tb: 1', 'notYaml', 3, /^not valid YAML: tabs are not allowed as indentation$/],
-  ['a bracket that stays open', 'a: [1, 2', 'notYaml', 8, /^not valid YAML: flow sequence .* end with a \]/],
-  ['a quote that stays open', 'a: "x', 'notYaml', 5, /closing "quote/],
-  ['two colons on a line', 'a: b: c', 'notYaml', 3, /^not valid YAML: nested mappings/],
-  ['an alias without anchor', 'a: *x', 'notYaml', 3, /no anchor x above/],
-  ['an alias to what holds it', 'a: &x [*x]', 'tooDeep', 7, /more than 100 levels/],
-  ['a list as key', '? [a]\n: b', 'notYaml', 2, /this key is no text/],
-  ['aliases that explode', laughs.join('\n'), 'tooManyAliases', 207, /copy more than 10000 values/],
-  ['aliases that nest', ladder.join('\n'), 'tooDeep', 1661, /more than 100 levels/],
+  ['tab indentation', 'a:\n\tb: 1', 'notYaml', 3, /^not valid YAML: tabs are not allowed as indentation$/],
+  ['an unclosed bracket', 'a: [1, 2', 'notYaml', 8, /^not valid YAML: flow sequence .* end with a \]/],
+  ['an unclosed quote', 'a: "x', 'notYaml', 5, /closing "quote/],
+  ['two colons on one line', 'a: b: c', 'notYaml', 3, /^not valid YAML: nested mappings/],
+  ['an alias without an anchor', 'a: *x', 'notYaml', 3, /no anchor x above/],
+  ['a recursive alias', 'a: &x [*x]', 'tooDeep', 7, /more than 100 levels/],
+  ['a list used as a key', '? [a]\n: b', 'notYaml', 2, /this key is no text/],
+  ['a billion laughs attack', laughs.join('\n'), 'tooManyAliases', 207, /copy more than 10000 values/],
+  ['a deep chain of aliases', ladder.join('\n'), 'tooDeep', 1661, /more than 100 levels/],
   ['1,000 levels of block lists', deep('- ', 1000), 'tooDeep', 203, /more than 100 levels/],
   ['1,000 levels of brackets', deep('[', 1000), 'tooDeep', 102, /more than 100 levels/],
   ['1,000 levels of braces', deep('{a: ', 1000), 'tooDeep', 405, /more than 100 levels/],
   ['1,000 levels of explicit keys', deep('? ', 1000), 'tooDeep', 203, /more than 100 levels/],
-  ['two million short comments', '#..\n'.repeat(1_000_001), 'tooLarge', 3_999_992, /more than can be read as YAML/],
   [
-    '100,000 tokens more than 0.65 a character',
+    'two million tokens of short comments',
+    '#..\n'.repeat(1_000_001),
+    'tooLarge',
+    3_999_992,
+    /more than can be read as YAML/,
+  ],
+  [
+    "more tokens than the budget for the text's length",
     `[${'a,'.repeat(100_000)}`,
     'tooLarge',
     153_330,
@@ -104,7 +122,7 @@ const FLAWS: readonly (readonly [name: string, text: string, code: string, offse
   ],
 ]
 for (const [name, text, code, offset, message] of FLAWS) {
-  test(`${name}: ${code}`, () => {
+  test(`parseYamlDocument reports ${code} for ${name}`, () => {
     const { value, flaws } = readYaml(text)
     assert.equal(value, null)
     assert.deepEqual({ ...flaws[0], message: '' }, { severity: 'error', code, offset, message: '' })
@@ -112,7 +130,7 @@ for (const [name, text, code, offset, message] of FLAWS) {
   })
 }
 
-test('__proto__ is a key like any other', () => {
+test('parseYamlDocument treats __proto__ as an ordinary key', () => {
   const { value } = readYaml('__proto__: {polluted: true}\nconstructor: {prototype: {polluted: true}}')
   assert.deepEqual(Object.keys(Object(value)), ['__proto__', 'constructor'])
   assert.equal(Object.getPrototypeOf(value), Object.prototype)
@@ -120,7 +138,7 @@ test('__proto__ is a key like any other', () => {
 })
 
 const twice = 'kind: A\nspec: {x: 1}\nkind: B\nspec: {z: 2, z: 3}\n'
-test('of equal keys the last value counts, and a missing --- is suspected at the top only', () => {
+test('parseYamlDocument keeps the last duplicate key and suggests a missing --- only at the top level', () => {
   const { value, flaws } = readYaml(twice)
   assert.deepEqual(value, { kind: 'B', spec: { z: 3 } })
   assert.deepEqual(
@@ -142,14 +160,14 @@ test('of equal keys the last value counts, and a missing --- is suspected at the
   )
 })
 
-test('100,000 keys, all equal, are one warning, found in linear time', () => {
+test('parseYamlDocument reports 100,000 duplicate keys as one warning in linear time', () => {
   const start = performance.now()
   const { flaws } = readYaml('key: value\n'.repeat(100_000))
   assert.equal(flaws.length, 1)
   assert(performance.now() - start < 20_000)
 })
 
-test('a list of 100,000 entries is read', () => {
+test('parseYamlDocument parses a list of 100,000 entries', () => {
   const { value } = readYaml(`list:\n${'- 192.0.2.1\n'.repeat(100_000)}`)
   assert.deepEqual(value, { list: Array.from({ length: 100_000 }, () => '192.0.2.1') })
 })

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads one YAML document as kubectl does. The library's lexer, parser and composer are called one by one, so that
- * hostile text is noticed before much work is done: time and memory grow with the number of tokens and with the depth.
+ * Parses one YAML document with kubectl's semantics. The library's lexer, parser and composer are driven step by step,
+ * so that malicious input is rejected early: time and memory grow with the number of tokens and the nesting depth.
  */
 import { Composer, type Document, Lexer, type ParsedNode, Parser, Schema, type Tags } from 'yaml'
 import type { TextFlaw } from './codes.ts'
 import { MAX_DEPTH, TOO_DEEP, toValue } from './yaml-value.ts'
 
 /**
- * `value`: null if the document is empty or has an error. `contents`: the library's nodes, which know their positions.
- * `tokens`: what reading the document took.
+ * Result of parsing a YAML document. `value` is null if it is empty or has an error. `contents` is the syntax tree with
+ * source positions, and `tokens` is the number of tokens consumed.
  */
 type YamlReading = Readonly<{
   value: unknown
@@ -18,27 +18,36 @@ type YamlReading = Readonly<{
   tokens: number
 }>
 
-/** The limit for one document. A List of 10,000 Services takes 1.9 million, half a gigabyte and two seconds. */
+/**
+ * Maximum number of tokens in one YAML document. A List of 10,000 Services has 1.9 million and needs half a gigabyte
+ * and two seconds.
+ */
 const MAX_TOKENS = 2_000_000
 
-/** What starting a document costs, in tokens. */
+/** Fixed cost of starting a document, charged against the token budget. */
 const TOKENS_PER_DOCUMENT = 5
 
 const TOO_LARGE =
   'up to here this is more than can be read as YAML; divide it into several files, or write it as valid JSON'
 
 /**
- * The number of tokens that may be read from a text of this length. Manifests have at most 0.58 per character (Services
- * in flow style, one per line), hostile text such as `a,a,a,` has 1.5.
+ * Returns the maximum number of YAML tokens allowed for a text of `chars` characters. Real manifests have at most 0.58
+ * tokens per character (flow-style Services, one per line), while malicious text such as `a,a,a,` has 1.5.
  */
 export function tokensFor(chars: number): number {
   return 100_000 + Math.floor(chars * 0.65)
 }
 
-/** Types of YAML 1.1 that kubectl does not know: dates, numbers of base 60 (`64500:50`), and some collections. */
+/**
+ * Matches the YAML 1.1 types that kubectl does not support: timestamps, base-60 numbers (`64500:50`) and some
+ * collections.
+ */
 const UNKNOWN = /TIME|timestamp|binary|omap|pairs|set/
 
-/** The library takes `e1` and `.` for numbers. For kubectl, a number has a digit before its exponent. */
+/**
+ * Restricts a number tag to require a digit before the exponent, as kubectl does. The library would parse `e1` and `.`
+ * as numbers.
+ */
 function withDigits(tag: Tags[number]): Tags[number] {
   if (typeof tag === 'string' || tag.collection !== undefined) return tag
   const { test } = tag
@@ -52,15 +61,19 @@ const SCHEMA = new Schema({
   resolveKnownTags: false,
 })
 
-// `strict` is off where kubectl's parser is lenient, too. toValue finds equal keys, in linear time.
+// `strict` is off because kubectl's parser is equally lenient. Duplicate keys are detected later, in linear time.
 const OPTIONS = { schema: SCHEMA, uniqueKeys: false, strict: false, prettyErrors: false, logLevel: 'silent' } as const
 
-/** Reads a text with one document. `allowed`: the number of tokens that may be read. */
+/**
+ * Parses a single YAML document as kubectl does. `tokenBudget` limits the number of tokens. Errors are returned as
+ * diagnostics.
+ */
 export function readYaml(text: string, allowed = tokensFor(text.length)): YamlReading {
   const directive = directiveIn(text)
   if (directive) return { value: null, flaws: [directive], contents: null, tokens: TOKENS_PER_DOCUMENT }
   const stackTraceLimit = Error.stackTraceLimit
-  // The library creates an Error for each fault, up to one for each character. Their stack traces would take seconds.
+  // The library creates an Error for each syntax error, up to one per character. Capturing their stack traces would
+  // take seconds.
   Error.stackTraceLimit = 0
   const { documents, tokens, refusal } = compose(text, Math.min(allowed, MAX_TOKENS))
   Error.stackTraceLimit = stackTraceLimit
@@ -80,7 +93,7 @@ function compose(text: string, allowed: number): Composed {
   for (const lexeme of new Lexer().lex(text)) {
     for (const token of parser.next(lexeme)) documents.push(...composer.next(token))
     tokens++
-    // The stack has the document, its open collections and the current scalar.
+    // The parser stack holds the document, its open collections and the current scalar.
     if (parser.stack.length > MAX_DEPTH + 2)
       return { documents: [], tokens, refusal: error('tooDeep', TOO_DEEP, parser.offset) }
     if (tokens > allowed) return { documents: [], tokens, refusal: error('tooLarge', TOO_LARGE, parser.offset) }
@@ -90,7 +103,10 @@ function compose(text: string, allowed: number): Composed {
   return { documents, tokens }
 }
 
-/** YAML has directives (`%YAML 1.2`) before a document. kubectl, which also splits files at `---`, has none. */
+/**
+ * Returns an error if the text has a YAML directive such as `%YAML 1.2`. kubectl splits files at `---` and does not
+ * support directives.
+ */
 function directiveIn(text: string): TextFlaw | undefined {
   const offset = text.search(/^%/m)
   const message = 'kubectl takes no directive of YAML, which is what a line with % at its beginning is; remove it'
@@ -104,7 +120,7 @@ function flawOf([first, second]: readonly Document.Parsed[]): TextFlaw | undefin
   return second && error('notYaml', message, second.range[0])
 }
 
-/** The library's message, which may quote a large part of the file, as a short part of ours. */
+/** Shortens a message of the yaml library, which may quote much of the file, for embedding in a diagnostic. */
 function phrase(sentence: string): string {
   const line = sentence.replaceAll(/\s+/g, ' ').trim()
   return `${line.charAt(0).toLowerCase()}${line.slice(1, 160)}`

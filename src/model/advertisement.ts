@@ -3,51 +3,57 @@
 import type { Pool } from './pool.ts'
 import type { Selector } from './selector.ts'
 
-/** An L2Advertisement whose selectors for pools and nodes are resolved. */
+/** An L2Advertisement whose pool and node selectors are resolved. */
 export type L2Advertisement = Readonly<{
   name: string
   nodes: ReadonlySet<string>
-  /** Empty: every interface. */
+  /** Interfaces on which to announce. An empty list means every interface. */
   interfaces: readonly string[]
   serviceSelectors: readonly Selector[]
-  /** Node name → sum of the weights of the preferredNodeSelectors that match; nodes of `nodes` only, absent is 0. */
+  /**
+   * Sum of the weights of the matching preferredNodeSelectors, by node name. Only nodes in `nodes` have a score, and a
+   * missing entry means 0.
+   */
   scores: ReadonlyMap<string, number>
 }>
 
-/** A BGPAdvertisement whose selectors for pools and nodes are resolved. */
+/** A BGPAdvertisement whose pool and node selectors are resolved. */
 export type BgpAdvertisement = Readonly<{
   name: string
   nodes: ReadonlySet<string>
-  /** BGPPeer names; empty: all. */
+  /** Names of the BGPPeers to advertise to. An empty set means all peers. */
   peers: ReadonlySet<string>
   serviceSelectors: readonly Selector[]
   aggregationLength: number
   aggregationLengthV6: number
   localPref: number | null
   communities: readonly Community[]
-  /** extensions.md: `asn` null means myASN of the session. */
+  /** AS path prepending (see extensions.md). A null `asn` means the myASN of the session. */
   asPrepend: Readonly<{ count: number; asn: number | null }> | null
   med: number | null
 }>
 
-/** RFC 1997 (`a:b`, 16 bits each) or RFC 8092 (`large:a:b:c`, 32 bits each). `text` is canonical, without `large:`. */
+/**
+ * A standard BGP community (RFC 1997: `a:b`, 16 bits each) or a large one (RFC 8092: `large:a:b:c`, 32 bits each).
+ * `text` is the canonical form without `large:`.
+ */
 export type Community =
   | Readonly<{ type: 'standard'; value: number; text: string }>
   | Readonly<{ type: 'large'; global: number; local1: number; local2: number; text: string }>
 
-/** An advertisement, and the pools that it applies to. */
+/** An advertisement together with the pools that it applies to. */
 export type AttachedAdvertisement<A> = Readonly<{ advertisement: A; pools: readonly Pool[] }>
 
 type ByPool<A> = ReadonlyMap<string, readonly A[]>
 
-/** The advertisements of each pool, by name of the pool. One that selects a pool several times is attached once. */
+/** Groups BGPAdvertisements by pool name. An advertisement that selects a pool several times is listed once. */
 export function attachBgp(attachments: readonly AttachedAdvertisement<BgpAdvertisement>[]): ByPool<BgpAdvertisement> {
   return attach(attachments, ({ name }) => name)
 }
 
 /**
- * The same for Layer 2, where identical advertisements count as one. Those that prefer nodes always count separately,
- * because their scores add up.
+ * Groups L2Advertisements by pool name, deduplicating equivalent advertisements. Advertisements with preferred nodes
+ * are never deduplicated, because their scores add up.
  */
 export function attachL2(attachments: readonly AttachedAdvertisement<L2Advertisement>[]): ByPool<L2Advertisement> {
   return attach(attachments, (advertisement) =>
@@ -71,7 +77,10 @@ function attach<A>(
   return new Map([...pools].map(([name, attached]) => [name, [...attached.values()]]))
 }
 
-/** JSON, which is never the name of an object. */
+/**
+ * Returns a key that is equal for L2Advertisements with the same effect. The key is JSON, so it never collides with an
+ * object name.
+ */
 function effectOf({ nodes, interfaces, serviceSelectors }: L2Advertisement): string {
   const selectors = serviceSelectors.map((selector) => JSON.stringify(selector)).toSorted()
   return JSON.stringify([[...nodes].toSorted(), [...new Set(interfaces)].toSorted(), selectors])

@@ -38,7 +38,7 @@ const CASES: [annotation: string, label: string, said: RegExp | null][] = [
   ['', 'metallb.io/zone', null],
 ]
 for (const [annotation, label, said] of CASES) {
-  test(`annotation ${annotation || 'none'}, label ${label || 'none'}: ${said ? 'a mistake' : 'no mistake'}`, () => {
+  test(`findUnknownAnnotations with annotation ${annotation || 'none'} and label ${label || 'none'} reports ${said ? 'a mistake' : 'nothing'}`, () => {
     const found = unknownAnnotations({ annotations: { [annotation]: 'a' }, labels: { [label]: 'a' } })
     assert.match(found.map(({ message }) => message).join(), said ?? /^$/)
   })
@@ -49,7 +49,7 @@ const HOSTILE = {
   'long prefixes': (at: number) => `m${'lb'.repeat(120)}0/a${at}`,
 }
 
-/** Processor time in µs for 3,000 such labels, the least of three runs. */
+/** Returns the CPU time in µs to check 3,000 labels with these keys, as the minimum of three runs. */
 function costOf(keyAt: (at: number) => string): number {
   const labels = Object.fromEntries(Array.from({ length: 3000 }, (_, at) => [keyAt(at), '']))
   const runs = [1, 2, 3].map(() => {
@@ -61,7 +61,7 @@ function costOf(keyAt: (at: number) => string): number {
 }
 
 for (const [name, keyAt] of Object.entries(HOSTILE)) {
-  test(`a tenant's labels with ${name} cost little more than others`, () => {
+  test(`findUnknownAnnotations takes little extra CPU time for hostile labels with ${name}`, () => {
     const [hostile, harmless] = [costOf(keyAt), costOf((at) => `x${keyAt(at)}`)]
     assert.ok(hostile < 10 * harmless + 20_000, `${hostile} µs against ${harmless} µs`)
   })

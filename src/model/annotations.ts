@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Annotations with which a Service asks for something: MetalLB's current keys, and the older ones, still supported. */
+/**
+ * Reads MetalLB's Service annotations, under both the current prefix and the legacy prefix, which is still supported.
+ */
 import { nearest } from '../lib/nearest.ts'
 import { BINDS } from './reservation.ts'
 import type { Service } from './service-types.ts'
@@ -10,18 +12,24 @@ export const LEGACY_PREFIX = 'metallb.universe.tf/'
 
 const NAMES = ['address-pool', 'allow-shared-ip', 'loadBalancerIPs', 'healthCheckNodePort'] as const
 export type AnnotationName = (typeof NAMES)[number]
-/** The annotation that controllers write together with the address of a Service, earlier with the older prefix. */
+/**
+ * Unprefixed name of the annotation that the controller writes together with a Service's address. Earlier MetalLB
+ * versions wrote it with the legacy prefix.
+ */
 export const WRITTEN = 'ip-allocated-from-pool'
 const KEYS = NAMES.map((name) => PREFIX + name)
 const BINDS_PREFIX = BINDS.slice(0, BINDS.indexOf('/') + 1)
 type Annotated = Pick<Service, 'annotations'>
 
-/** The value under the current key if that is present, even if it is empty; else the value under the older key. */
+/**
+ * Returns the value of a Service annotation under the metallb.io/ key if that key is present, even if it is empty, and
+ * otherwise under the legacy key.
+ */
 export function annotation({ annotations }: Annotated, name: AnnotationName): string | undefined {
   return own(annotations, PREFIX + name) ?? own(annotations, LEGACY_PREFIX + name)
 }
 
-/** Whether either key is present, whatever its value. */
+/** Returns whether a Service has the annotation under the current or the legacy key, regardless of its value. */
 export function hasAnnotation(service: Annotated, name: AnnotationName): boolean {
   return annotation(service, name) !== undefined
 }
@@ -30,17 +38,29 @@ function own(annotations: Annotated['annotations'], key: string): string | undef
   return Object.hasOwn(annotations, key) ? annotations[key] : undefined
 }
 
-/** `field` has the key. */
+/** A key that resembles a MetalLB annotation but has no effect. `field` is the metadata map that contains the key. */
 export type UnknownAnnotation = Readonly<{ field: 'annotations' | 'labels'; key: string; message: string }>
 
-/** Our prefixes, and what people make of them, such as `metalb.io/`. The chart's webhook for Services has the same. */
+/**
+ * Matches MetalLB's annotation prefixes and common misspellings such as `metalb.io/`. The chart's Service webhook uses
+ * the same pattern.
+ */
 const LIKE_OURS = /^(?:ipam\.)?m[a-z]*l[a-z-]*b[a-z.]*\//
-/** Ours have at most 20 characters. On a long one, the time of LIKE_OURS grows with the third power. */
+/**
+ * Maximum number of leading characters of a key that are matched against `LIKE_OURS`, whose running time is cubic in
+ * the length. MetalLB's prefixes have at most 20 characters.
+ */
 const LONGEST_PREFIX = 32
-/** Of the labels of a Service, and of its annotations. A tenant can write thousands, and each is compared with all of ours. */
+/**
+ * Maximum number of labels, and of annotations, that are checked per Service. A tenant can set thousands, and each is
+ * compared with every known annotation.
+ */
 const MOST_COMPARED = 32
 
-/** Keys that look like our annotations and have no effect, the first `most`: misspelt ones, and labels in their place. */
+/**
+ * Returns up to `limit` keys that resemble MetalLB annotations but have no effect: misspelled annotations, and labels
+ * that should be annotations.
+ */
 export function unknownAnnotations(
   service: Annotated & Partial<Pick<Service, 'labels'>>,
   most = Infinity,
@@ -75,23 +95,26 @@ function keysLikeOurs(map: Annotated['annotations']): readonly string[] {
     .slice(0, MOST_COMPARED)
 }
 
-/** Whether the key is a known annotation with the older prefix. */
+/** Returns whether the key is a known annotation with the legacy metallb.universe.tf/ prefix. */
 export function isDeprecated(key: string): boolean {
   return key.startsWith(LEGACY_PREFIX) && NAMES.some((known) => known === nameIn(key))
 }
 
-/** The name of one of our annotations, without its prefix; null: the annotation is not ours. */
+/** Returns the name of a MetalLB annotation without its prefix, or null if the key has neither MetalLB prefix. */
 export function nameIn(key: string): string | null {
   const prefix = [PREFIX, LEGACY_PREFIX].find((known) => key.startsWith(known))
   return prefix === undefined ? null : key.slice(prefix.length)
 }
 
-/** The annotation that was probably meant by an unknown one. A truncated name may differ more than a misspelt one. */
+/**
+ * Returns the known annotation that an unknown key was probably meant to be, or undefined. A truncated name may differ
+ * more than a misspelled one.
+ */
 export function meantBy(key: string): string | undefined {
   const name = key.slice(key.indexOf('/') + 1)
   const whole = name.length < 4 ? undefined : NAMES.find((known) => known.startsWith(name))
   const meant = whole === undefined ? nearest(PREFIX + name, KEYS) : PREFIX + whole
-  // No other annotation has the prefix of BINDS.
+  // No other annotation has the prefix of `BINDS`.
   const isBinding = key.startsWith(BINDS_PREFIX) || nearest(BINDS_PREFIX + name, [BINDS]) !== undefined
   return meant ?? (isBinding ? BINDS : undefined)
 }

@@ -2,7 +2,10 @@
 import type { KubeObject } from '../lib/object.ts'
 import type { BFDProfileSpec } from './resources.generated.ts'
 
-/** A BFDProfile. For null, the engine's default applies (300/300 ms × 3, echo 50 ms). */
+/**
+ * A parsed BFDProfile. A null field uses the BFD engine's default: 300 ms receive and transmit intervals, multiplier 3,
+ * and a 50 ms echo interval.
+ */
 export type BfdProfile = Readonly<{
   name: string
   receiveMs: number | null
@@ -15,7 +18,7 @@ export type BfdProfile = Readonly<{
   strictStart: boolean
 }>
 
-/** Reads a BFDProfile. The schema has already checked its ranges. */
+/** Parses a BFDProfile. The CRD schema has already validated its value ranges. */
 export function parseBfdProfile(object: KubeObject): BfdProfile {
   const spec = (object.spec ?? {}) as BFDProfileSpec
   return {

@@ -18,44 +18,48 @@ const endpoint = (fields: Partial<Endpoint> = {}): Endpoint => ({
 const one = { nodeName: 'n1', addresses: ['10.244.0.1'] }
 
 const ENDPOINTS: readonly (readonly [string, unknown, readonly Endpoint[]])[] = [
-  ['no conditions', [one], [endpoint()]],
+  ['an endpoint without conditions can serve', [one], [endpoint()]],
   ['ready', [{ ...one, conditions: { ready: true } }], [endpoint()]],
-  ['readiness null', [{ ...one, conditions: { ready: null } }], [endpoint()]],
-  ['not ready', [{ ...one, conditions: { ready: false } }], [endpoint({ canServe: false })]],
+  ['an endpoint with null readiness can serve', [{ ...one, conditions: { ready: null } }], [endpoint()]],
+  ['an unready endpoint cannot serve', [{ ...one, conditions: { ready: false } }], [endpoint({ canServe: false })]],
   [
-    'not ready but serving',
+    'an unready but serving endpoint is terminating',
     [{ ...one, conditions: { ready: false, serving: true, terminating: true } }],
     [endpoint({ isTerminating: true })],
   ],
   [
-    'terminating with publishNotReadyAddresses',
+    'a terminating endpoint with publishNotReadyAddresses is terminating',
     [{ ...one, conditions: { ready: true, terminating: true } }],
     [endpoint({ isTerminating: true })],
   ],
-  ['ready and not serving', [{ ...one, conditions: { ready: true, serving: false } }], [endpoint()]],
-  ['no node', [{ addresses: ['a'] }], [endpoint({ nodeName: null })]],
-  ['no addresses', [{ nodeName: 'n1' }], [endpoint({ addresses: 0 })]],
-  ['several addresses', [{ nodeName: 'n1', addresses: ['a', 'b'] }], [endpoint({ addresses: 2 })]],
-  ['none', undefined, []],
-  ['not a list', { 0: one }, []],
   [
-    'readable ones beside unreadable ones',
+    'a ready endpoint can serve even if serving is false',
+    [{ ...one, conditions: { ready: true, serving: false } }],
+    [endpoint()],
+  ],
+  ['an endpoint without a node', [{ addresses: ['a'] }], [endpoint({ nodeName: null })]],
+  ['an endpoint without addresses', [{ nodeName: 'n1' }], [endpoint({ addresses: 0 })]],
+  ['an endpoint with several addresses', [{ nodeName: 'n1', addresses: ['a', 'b'] }], [endpoint({ addresses: 2 })]],
+  ['none', undefined, []],
+  ['a value that is not a list yields no endpoints', { 0: one }, []],
+  [
+    'malformed endpoints are skipped',
     [null, 'x', { ...one, conditions: { ready: 'yes' } }, { ...one, addresses: [5] }, one],
     [endpoint()],
   ],
 ]
 for (const [name, endpoints, expected] of ENDPOINTS) {
-  test(`endpoints: ${name}`, () => {
+  test(`parseEndpointSlice parses endpoints: ${name}`, () => {
     assert.deepEqual(parseEndpointSlice(slice(endpoints)), { service: 'default/web', endpoints: expected })
   })
 }
 
-test('an EndpointSlice of no Service is nothing to us', () => {
+test('parseEndpointSlice returns null for a slice without a Service label', () => {
   assert.equal(parseEndpointSlice(slice([one], {})), null)
   assert.equal(parseEndpointSlice(slice([one], { 'kubernetes.io/service-name': '' })), null)
 })
 
-test('a node with addresses and conditions', () => {
+test('parseNode reads the internal addresses, labels and conditions', () => {
   const status = {
     addresses: [
       { type: 'Hostname', address: 'n1' },
@@ -75,7 +79,7 @@ const EXCLUDE = 'node.kubernetes.io/exclude-from-external-load-balancers'
 const unavailable = (value: unknown) =>
   parseNode(node('n', {}, { conditions: [{ type: 'NetworkUnavailable', status: value }] }))
 
-test('a node without network, and an excluded one', () => {
+test('parseNode reads the NetworkUnavailable condition and the exclude label', () => {
   assert.equal(unavailable('True').networkUnavailable, true)
   assert.equal(unavailable('False').networkUnavailable, false)
   assert.equal(unavailable(true).networkUnavailable, false)
@@ -86,10 +90,13 @@ test('a node without network, and an excluded one', () => {
 const EXCLUDED = { [EXCLUDE]: '' }
 const ROLE = { 'node-role.kubernetes.io/control-plane': '' }
 const OLD_ROLE = { 'node-role.kubernetes.io/master': 'true' }
-/** Name, labels of each Node, expected message, and whether the label is ignored without a flag. */
+/**
+ * Each case has a name, the labels of each Node, the expected problem codes, and whether the label is ignored by
+ * default.
+ */
 const LABELS: readonly (readonly [string, readonly Record<string, string>[], readonly string[], boolean])[] = [
-  ['no Node', [], [], false],
-  ['one control-plane node', [{ ...ROLE, ...EXCLUDED }], ['excludeLabelIgnored'], true],
+  ['causes no warning without Nodes', [], [], false],
+  ['is ignored on a single control-plane node', [{ ...ROLE, ...EXCLUDED }], ['excludeLabelIgnored'], true],
   [
     'several',
     [
@@ -99,12 +106,17 @@ const LABELS: readonly (readonly [string, readonly Record<string, string>[], rea
     ['excludeLabelIgnored'],
     true,
   ],
-  ['and a worker', [{ ...ROLE, ...EXCLUDED }, {}], [], false],
-  ['and one without the label', [{ ...ROLE, ...EXCLUDED }, ROLE], [], false],
-  ['and an excluded worker', [{ ...ROLE, ...EXCLUDED }, EXCLUDED], ['allNodesExcluded'], false],
+  ['is honored when there is a worker node', [{ ...ROLE, ...EXCLUDED }, {}], [], false],
+  ['is honored when a control-plane node does not have it', [{ ...ROLE, ...EXCLUDED }, ROLE], [], false],
+  [
+    'causes allNodesExcluded when the worker has it too',
+    [{ ...ROLE, ...EXCLUDED }, EXCLUDED],
+    ['allNodesExcluded'],
+    false,
+  ],
 ]
 for (const [name, labels, codes, isIgnored] of LABELS) {
-  test(`the exclude label: ${name}`, () => {
+  test(`exclude-from-external-load-balancers label: ${name}`, () => {
     const objects = labels.map((own, index) => node(`n${index}`, own))
     assert.deepEqual(
       load(...objects).problems.map(({ code, object }) => [code, object.name]),
@@ -125,31 +137,67 @@ const CORDON = [{ key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' 
 const SHUTDOWN = { reason: 'KubeletNotReady', message: 'node is shutting down' }
 const ENDING = { status: { conditions: [{ type: 'Ready', status: 'False', ...SHUTDOWN }] } }
 const LEAVING: readonly (readonly [string, KubeObject, Node['leaving']])[] = [
-  ['nothing said', node('n'), null],
+  ['a Node without taints or conditions is not leaving', node('n'), null],
   ['deletionTimestamp', core('Node', 'n', {}, { deletionTimestamp: '2026-01-01T00:00:00Z' }), 'deleted'],
-  ['of the Cluster Autoscaler', tainted({ key: 'ToBeDeletedByClusterAutoscaler', value: '17' }), 'deleted'],
-  ['of Karpenter', tainted({ key: 'other' }, { key: 'karpenter.sh/disrupted', effect: 'NoSchedule' }), 'deleted'],
-  ['of Karpenter before v1', tainted({ key: 'karpenter.sh/disruption', value: 'disrupting' }), 'deleted'],
-  ['a candidate only', tainted({ key: 'DeletionCandidateOfClusterAutoscaler', effect: 'PreferNoSchedule' }), null],
-  ['a plain cordon', core('Node', 'n', { spec: { unschedulable: true, taints: CORDON } }), null],
-  ['of the cloud', tainted({ key: 'node.cloudprovider.kubernetes.io/shutdown' }), 'shuttingDown'],
-  ['a kubelet that ends', condition('Ready', 'False', SHUTDOWN), 'shuttingDown'],
-  ['beside other troubles', condition('Ready', 'False', { message: '[PLEG, node is shutting down]' }), 'shuttingDown'],
-  ['as the reason', condition('Ready', 'False', { reason: 'node is shutting down' }), 'shuttingDown'],
-  ['not ready', condition('Ready', 'False', { reason: 'KubeletNotReady', message: 'PLEG is not healthy' }), null],
-  ['ready in spite of its words', condition('Ready', 'True', SHUTDOWN), null],
-  ['of another condition', condition('MemoryPressure', 'False', SHUTDOWN), null],
+  [
+    'the Cluster Autoscaler taint means deleted',
+    tainted({ key: 'ToBeDeletedByClusterAutoscaler', value: '17' }),
+    'deleted',
+  ],
+  [
+    'the Karpenter taint means deleted',
+    tainted({ key: 'other' }, { key: 'karpenter.sh/disrupted', effect: 'NoSchedule' }),
+    'deleted',
+  ],
+  [
+    'the pre-v1 Karpenter taint means deleted',
+    tainted({ key: 'karpenter.sh/disruption', value: 'disrupting' }),
+    'deleted',
+  ],
+  [
+    'a deletion candidate is not leaving',
+    tainted({ key: 'DeletionCandidateOfClusterAutoscaler', effect: 'PreferNoSchedule' }),
+    null,
+  ],
+  ['a cordoned Node is not leaving', core('Node', 'n', { spec: { unschedulable: true, taints: CORDON } }), null],
+  [
+    "the cloud provider's shutdown taint means shutting down",
+    tainted({ key: 'node.cloudprovider.kubernetes.io/shutdown' }),
+    'shuttingDown',
+  ],
+  ['a kubelet in graceful shutdown means shutting down', condition('Ready', 'False', SHUTDOWN), 'shuttingDown'],
+  [
+    'the shutdown message is found among other errors',
+    condition('Ready', 'False', { message: '[PLEG, node is shutting down]' }),
+    'shuttingDown',
+  ],
+  [
+    'the shutdown message is found in the reason',
+    condition('Ready', 'False', { reason: 'node is shutting down' }),
+    'shuttingDown',
+  ],
+  [
+    'an unready Node is not leaving',
+    condition('Ready', 'False', { reason: 'KubeletNotReady', message: 'PLEG is not healthy' }),
+    null,
+  ],
+  ['the shutdown message is ignored while Ready is True', condition('Ready', 'True', SHUTDOWN), null],
+  ['the shutdown message is ignored in another condition', condition('MemoryPressure', 'False', SHUTDOWN), null],
   ['both', core('Node', 'n', { spec: { taints: [{ key: 'karpenter.sh/disrupted' }] }, ...ENDING }), 'deleted'],
-  ['nonsense for taints', core('Node', 'n', { spec: { taints: 'karpenter.sh/disrupted' } }), null],
-  ['nonsense for a taint', tainted('karpenter.sh/disrupted', null, { key: 7 }), null],
-  ['nonsense for a spec', core('Node', 'n', { spec: 'x' }), null],
-  ['nonsense for words', condition('Ready', 'False', { message: ['node is shutting down'] }), null],
+  ['a malformed taint list is ignored', core('Node', 'n', { spec: { taints: 'karpenter.sh/disrupted' } }), null],
+  ['malformed taints are ignored', tainted('karpenter.sh/disrupted', null, { key: 7 }), null],
+  ['a malformed spec is ignored', core('Node', 'n', { spec: 'x' }), null],
+  [
+    'a malformed condition message is ignored',
+    condition('Ready', 'False', { message: ['node is shutting down'] }),
+    null,
+  ],
 ]
 for (const [name, object, leaving] of LEAVING) {
-  test(`whether a node is leaving: ${name}`, () => assert.equal(parseNode(object).leaving, leaving))
+  test(`parseNode detects deletion and shutdown: ${name}`, () => assert.equal(parseNode(object).leaving, leaving))
 }
 
-test('a node whose status is nonsense is still a node', () => {
+test('parseNode tolerates a malformed status', () => {
   for (const status of [
     'x',
     [],
@@ -167,7 +215,7 @@ const OUT_OF_SERVICE: [string, string, boolean][] = [
   ['Unknown', 'node.kubernetes.io/unreachable', false],
 ]
 for (const [ready, key, expected] of OUT_OF_SERVICE) {
-  test(`a Node with Ready ${ready} and the taint ${key} is ${expected ? '' : 'not '}out of service`, () => {
+  test(`parseNode reports a Node with Ready ${ready} and the taint ${key} as ${expected ? '' : 'not '}out of service`, () => {
     const object = {
       ...node('n1', {}, { conditions: [{ type: 'Ready', status: ready }] }),
       spec: { taints: [{ key }] },

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The codes of problems in a configuration; docs/errors.md explains each of them. */
+/** Stable codes of configuration errors and warnings. docs/errors.md explains each one. */
 export const MODEL_CODES = [
   // Any object
   'wrongNamespace',
@@ -58,10 +58,16 @@ export const MODEL_CODES = [
 
 export type ModelCode = (typeof MODEL_CODES)[number]
 
-/** Problems about the exclude label. They do not concern a user who has set --ignore-exclude-lb. */
+/**
+ * Codes of the warnings about the exclude-from-external-load-balancers label. They do not apply if --ignore-exclude-lb
+ * is set.
+ */
 export const EXCLUDE_LABEL_CODES: ReadonlySet<string> = new Set<ModelCode>(['allNodesExcluded', 'excludeLabelIgnored'])
 
-/** Rules that the CRDs state in CEL: an API server rejects such an object because of its schema. */
+/**
+ * Codes of the rules that the CRDs also enforce in CEL, so that the API server rejects a violating object during schema
+ * validation.
+ */
 export const CEL_CODES: ReadonlySet<string> = new Set<ModelCode>([
   'selectorsWithAggregation',
   'invalidConnectTime',

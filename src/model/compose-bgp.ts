@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Composes what BGP announces while objects have errors. An error holds BGP back on the nodes that its object selects:
- * each node uses the newest state of the objects that has no error for it.
+ * Merges the current BGP configuration with the last known good one while objects have errors. An error makes the BGP
+ * configuration stale only on the nodes that its object selects: each node uses the newest snapshot that has no error
+ * for it.
  *
- * An older state is read with the current pools and Nodes. If that causes an error (its prefixes are wider than a new
- * pool, or two peers meet on a Node with new labels), it is read with those that it was valid with.
+ * An older snapshot is evaluated against the current pools and Nodes. If that causes an error (its prefixes are wider
+ * than a new pool, or two peers conflict on a relabeled Node), it is evaluated against the pools and Nodes with which
+ * it was valid.
  */
 import type { KubeObject } from '../lib/object.ts'
 import type { BgpAdvertisement } from './advertisement.ts'
@@ -13,31 +15,40 @@ import type { Model } from './model.ts'
 import type { Node } from './node.ts'
 import { culpritsOf, type Held, nodesOf } from './reach.ts'
 
-/** A state of the objects that determine BGP. */
+/** Snapshot of the Kubernetes objects that determine the BGP configuration. */
 export type Generation = Readonly<{
   objects: readonly KubeObject[]
-  /** Objects that cannot be parsed, as far as they are known. */
+  /** Objects that cannot be parsed, with the fields that are known. */
   unusable: readonly KubeObject[]
-  /** The pools, Nodes and Namespaces of that time. */
+  /** The pools, Nodes and Namespaces at the time of the snapshot. */
   around: readonly KubeObject[]
 }>
 
-/** Earlier states of BGP. Each node uses the newest one that has no error for it. */
+/** Earlier snapshots of the BGP configuration. Each node uses the newest one that has no error for it. */
 export type Generations = Readonly<{
-  /** Newest first: states with errors, each of which is valid for at least one node. */
+  /** Snapshots that have errors but are valid for at least one node, newest first. */
   newer: readonly Generation[]
-  /** The last state without any error; null: there was none. */
+  /** The last snapshot without any error, or null if there was none. */
   sound: Generation | null
 }>
 
-/** Every change reads all of them again, and nodes may get their errors one after another. */
+/**
+ * Maximum number of partially valid snapshots to keep. Every change evaluates all of them again, and errors may reach
+ * the nodes one after another.
+ */
 const MOST_NEWER = 3
 
+/**
+ * BGP configuration in effect on each node, with the nodes on which it is stale and the snapshots for the next merge.
+ */
 export type Bgp = Readonly<{ announced: Announced; held: readonly Held[]; generations: Generations }>
 type Announced = Pick<Model, 'peers' | 'bgpByPool'>
 type Names = ReadonlySet<string>
 
-/** `now` has the current objects, `nodes` the current Nodes. */
+/**
+ * Returns the BGP configuration in effect, taking for each node the newest snapshot that has no error for it. `current`
+ * holds the current objects and `nodes` the current Nodes.
+ */
 export function composeBgp(
   now: Generation,
   { newer, sound }: Generations,
@@ -71,7 +82,7 @@ function heldOn(nodes: Names, all: Names, hasStandIn: boolean): Held[] {
   return [{ part: 'bgp', nodes: nodes.size === all.size ? null : [...nodes], hasStandIn }]
 }
 
-/** `nodes`: those for which the state has no error. */
+/** Result of evaluating a snapshot. `nodes` are the nodes for which it has no error. */
 type Reading = Readonly<{ announced: Announced; nodes: Names; isSound: boolean }>
 
 function read({ objects, unusable }: Generation, around: readonly KubeObject[], scope: Scope): Reading {
@@ -91,7 +102,10 @@ function on<T extends Readonly<{ nodes: Names }>>(all: readonly T[], nodes: Name
   return all.map((one) => ({ ...one, nodes: one.nodes.intersection(nodes) })).filter((one) => one.nodes.size > 0)
 }
 
-/** No two pieces are for the same node, so names may occur twice. */
+/**
+ * Merges BGP configurations for disjoint sets of nodes. A peer or advertisement name may therefore occur more than
+ * once.
+ */
 function joined(pieces: readonly Announced[]): Announced {
   const bgpByPool = new Map<string, readonly BgpAdvertisement[]>()
   for (const piece of pieces) {

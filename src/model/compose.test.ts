@@ -20,11 +20,11 @@ const START = [
   peer('two', { ...on('n2'), ...at(2) }),
 ]
 
-/** Objects that are applied together. A string is the key of a deleted one. */
+/** Changes that are applied together. A string is the key of an object to delete. */
 type Step = readonly (KubeObject | string)[]
 const gone = (kind: string, name: string) => `${kind}/${NAMESPACE}/${name}`
 
-/** Applies the steps one after another. */
+/** Applies the steps in order, and returns the final merged configuration. */
 function after(...steps: readonly Step[]): Composition {
   const objects = new Map<string, KubeObject>()
   let composition = NOTHING
@@ -39,7 +39,9 @@ function after(...steps: readonly Step[]): Composition {
   return composition
 }
 
-/** `n1 one@10.0.0.1 all+a`: a node, its peers, and its BGPAdvertisements with their pools. */
+/**
+ * Returns one line per node with its peers and its BGPAdvertisements and their pools, such as `n1 one@10.0.0.1 all+a`.
+ */
 function bgpOf({ model }: Composition): string[] {
   return [...(model?.nodes.keys() ?? [])].map((name) => {
     const peers = (model?.peers ?? []).filter(({ nodes }) => nodes.has(name))
@@ -64,9 +66,9 @@ const CASES: [
   steps: Step[],
   expected: { pools?: string; layer2?: string; bgp?: string[]; held: string[] },
 ][] = [
-  ['nothing is wrong', [START], { pools: 'a', layer2: 'all+a', bgp: [N1, N2], held: [] }],
+  ['applies a valid configuration completely', [START], { pools: 'a', layer2: 'all+a', bgp: [N1, N2], held: [] }],
   [
-    'a pool: the others are not there either, and everything else follows',
+    'blocks all pool changes on an invalid pool and applies the other parts',
     [
       START,
       [
@@ -84,12 +86,12 @@ const CASES: [
     },
   ],
   [
-    'an L2Advertisement: what Layer 2 had is for a new pool, too',
+    'keeps the last good Layer 2 advertisements on an error and applies them to a new pool',
     [START, [l2('new', odd), pool('b', ['10.1.0.0/24'])]],
     { pools: 'a,b', layer2: 'all+a,all+b', bgp: [`${N1} all+b`, `${N2} all+b`], held: ['layer2 everywhere'] },
   ],
   [
-    'a BGPPeer: the nodes that it selects stay as they were, with a new pool',
+    'keeps the last good BGP configuration only on the nodes that an invalid BGPPeer selects, and adds a new pool',
     [
       START,
       [
@@ -101,17 +103,17 @@ const CASES: [
     { pools: 'a,b', bgp: [`${N1} all+b`, 'n2 two@10.0.0.8 all+a all+b'], held: ['bgp n1'] },
   ],
   [
-    'a Community or a BFDProfile selects no nodes, and so is for all of them',
+    'keeps the last good BGP configuration on all nodes for an invalid Community',
     [START, [community('c', { name: 'gold', value: 'x' }), peer('two', { ...on('n2'), ...at(8) })]],
     { bgp: [N1, N2], held: ['bgp everywhere'] },
   ],
   [
-    'selectors that cannot be understood are for all nodes',
+    'keeps the last good BGP configuration on all nodes for an invalid node selector',
     [START, [peer('three', odd), peer('two', { ...on('n2'), ...at(8) })]],
     { bgp: [N1, N2], held: ['bgp everywhere'] },
   ],
   [
-    'one node after the other: each stays where it was',
+    'keeps each node at its own last good state when errors arrive one node at a time',
     [
       START,
       [peer('one', { ...on('n1'), ...at(1), bfdProfile: 'x' })],
@@ -122,27 +124,27 @@ const CASES: [
     { bgp: [N1, 'n2 two@10.0.0.8 all+a'], held: ['pools everywhere', 'bgp everywhere'] },
   ],
   [
-    'a Node that went and comes back finds what was valid for it',
+    'restores the last good state for a Node that is deleted and recreated',
     [START, [peer('one', { ...on('n1'), bfdProfile: 'x' })], ['Node//n1'], [node('n1')]],
     { bgp: [N1, N2], held: ['bgp n1'] },
   ],
   [
-    'a profile is deleted under its peer: the peer keeps it',
+    'keeps a peer when its BFDProfile is deleted',
     [[...START, profile('x'), peer('one', { ...on('n1'), ...at(1), bfdProfile: 'x' })], [gone('BFDProfile', 'x')]],
     { bgp: [N1, N2], held: ['bgp n1'] },
   ],
   [
-    'a new pool is too small for the prefixes of an advertisement: that goes on without the pool',
+    'keeps an advertisement without a new pool that is narrower than its aggregate',
     [[...START, bgp('all', { aggregationLength: 24 })], [pool('b', ['10.1.0.0/28'])]],
     { pools: 'a,b', bgp: [N1, N2], held: ['bgp everywhere'] },
   ],
   [
-    'a pool is made too small for them: what was announced goes on',
+    'keeps an advertisement when its pool shrinks below its aggregate',
     [[...START, bgp('all', { aggregationLength: 24 })], [pool('a', ['192.0.2.0/28'])]],
     { bgp: [N1, N2], held: ['bgp everywhere'] },
   ],
   [
-    'a new label makes two peers meet on a node, which keeps its own',
+    "keeps a node's peer when a new label makes two peers conflict on it",
     [
       [
         ...START,
@@ -154,24 +156,28 @@ const CASES: [
     { bgp: ['n1 one@192.0.2.254 all+a', 'n2 two@192.0.2.254 all+a'], held: ['bgp n2'] },
   ],
   [
-    'bgpextras are for FRR on all nodes',
+    'keeps the last good BGP configuration on all nodes for a bgpextras ConfigMap',
     [START, [core('ConfigMap', 'bgpextras', { data: { extras: 'x' } }), peer('two', { ...on('n2'), ...at(8) })]],
     { bgp: [N1, N2], held: ['bgp everywhere'] },
   ],
-  ['no pools were ever valid', [[...START, pool('b', [])]], { pools: 'none', held: ['pools everywhere (nothing)'] }],
   [
-    'Layer 2 never was',
+    'returns no model when the pools were never valid',
+    [[...START, pool('b', [])]],
+    { pools: 'none', held: ['pools everywhere (nothing)'] },
+  ],
+  [
+    'announces nothing over Layer 2 when that part was never valid',
     [[...START, l2('z', odd)]],
     { pools: 'a', layer2: '', bgp: [N1, N2], held: ['layer2 everywhere (nothing)'] },
   ],
   [
-    'BGP never was on one node, also with the next change',
+    'announces nothing over BGP on a node where it was never valid, also after the next change',
     [[...START, peer('three', { ...on('n1'), bfdProfile: 'x' })], [pool('b', ['10.1.0.0/24'])]],
     { layer2: 'all+a,all+b', bgp: ['n1', `${N2} all+b`], held: ['bgp n1 (nothing)'] },
   ],
 ]
 for (const [name, steps, { pools, layer2, bgp: routed, held }] of CASES) {
-  test(`an error reaches as far as its object: ${name}`, () => {
+  test(`mergeLastGood ${name}`, () => {
     const composition = after(...steps)
     assert.deepEqual(heldOf(composition), held)
     if (pools !== undefined) assert.equal(poolsOf(composition), pools)
@@ -180,7 +186,7 @@ for (const [name, steps, { pools, layer2, bgp: routed, held }] of CASES) {
   })
 }
 
-test('the cure is taken at once, and what was held back is forgotten', () => {
+test('mergeLastGood applies a fix immediately and drops the stale snapshots', () => {
   const composition = after(
     START,
     [peer('one', { ...on('n1'), bfdProfile: 'x' })],
@@ -190,7 +196,7 @@ test('the cure is taken at once, and what was held back is forgotten', () => {
   assert.deepEqual(composition.valid.bgp.newer, [])
 })
 
-test('the pools that are held back are known as their objects are now', () => {
+test('mergeLastGood exposes the latest specs of the pools whose changes are blocked', () => {
   const { model } = after(START, [pool('b', ['x']), pool('c', ['10.1.0.0/24'])])
   assert.deepEqual(
     model?.heldPools.map(({ name, blocks }) => [name, ...blocks.map(({ text }) => text)]),
@@ -198,7 +204,7 @@ test('the pools that are held back are known as their objects are now', () => {
   )
 })
 
-test('errors that come for one node after the other keep a few states, of which the first counts for those that are left out', () => {
+test('mergeLastGood bounds its snapshots and falls back to the last valid one when errors arrive node by node', () => {
   const names = Array.from({ length: 20 }, (_, index) => `m${index}`)
   const all = names.map((name) => peer(name, { ...on(name), ...at(1) }))
   const errors = names.map((name): Step => [peer(name, { ...on(name), ...at(2), bfdProfile: 'x' })])

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Composes one model from the current objects and from what was valid before. An error affects only what its object
- * decides.
+ * Builds the configuration in effect from the current objects and the last known good ones. An error affects only the
+ * part of the configuration that its object belongs to.
  *
- * Pools, and what Layer 2 announces, follow their objects unless one of these has an error; then they stay as they
- * were. For BGP each node decides that separately (compose-bgp.ts).
+ * Pools and Layer 2 advertisements follow their current objects unless one of these has an error, in which case that
+ * part stays at its last known good state. For BGP, each node decides separately (compose-bgp.ts).
  *
- * The old objects are kept, not the old result: an advertisement for all pools also applies to a new one.
+ * The last known good objects are stored rather than the model built from them, so that an advertisement for all pools
+ * also applies to a new pool.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { KubeObject } from '../lib/object.ts'
@@ -17,31 +18,36 @@ import type { Model } from './model.ts'
 import type { Pool } from './pool.ts'
 import { culpritsOf, type Held, type ModelPart, PARTS, partOf } from './reach.ts'
 
+/** Current Kubernetes objects from which the configuration is built. */
 export type Given = Readonly<{
   objects: readonly KubeObject[]
-  /** Objects that cannot be parsed: their names, and their spec.nodeSelectors if these are valid. */
+  /** Objects that cannot be parsed, reduced to their names and, if valid, their spec.nodeSelectors. */
   unusable: readonly KubeObject[]
 }>
 
-/** The last valid objects of each part; null: there were none. */
+/** The last valid objects of each part of the configuration. A part is null if it has never been valid. */
 export type Valid = Readonly<{
   pools: readonly KubeObject[] | null
   layer2: readonly KubeObject[] | null
   bgp: Generations
 }>
 
+/** Configuration in effect after merging the current objects with the last known good ones. */
 export type Composition = Readonly<{
-  /** Null: no pools were ever valid, and nothing can be decided without them. */
+  /**
+   * The configuration in effect, or null if the pools have never been valid, because nothing can be decided without
+   * them.
+   */
   model: Model | null
-  /** The problems of the current objects. */
+  /** Errors and warnings of the current objects. */
   problems: readonly Problem[]
-  /** The parts that do not follow the current objects. */
+  /** Parts of the configuration that do not reflect the current objects. */
   held: readonly Held[]
-  /** For the next call. */
+  /** The last known good objects to pass to the next merge. */
   valid: Valid
 }>
 
-/** The composition before any object was read. */
+/** Initial merged configuration, before any object has been read. */
 export const NOTHING: Composition = {
   model: null,
   problems: [],
@@ -49,14 +55,17 @@ export const NOTHING: Composition = {
   valid: { pools: null, layer2: null, bgp: { newer: [], sound: null } },
 }
 
-/** These objects describe the cluster. They always count, whatever errors the others have. */
+/** Kinds that describe the cluster. Their current objects always apply, regardless of errors in other objects. */
 const SURROUNDINGS: ReadonlySet<string> = new Set(['Node', 'Namespace'])
 
-/** `before` is what was valid until now; `scope` is passed to draftModel. */
+/**
+ * Builds the configuration in effect, falling back to `lastGood` for each part whose current objects have errors.
+ * `options` is passed to `draftModel`.
+ */
 export function composeModel({ objects, unusable }: Given, before: Valid, scope: Scope): Composition {
   const { model: whole, problems } = draftModel(objects, scope)
   const culprits = [...unusable, ...culpritsOf(problems, objects)]
-  // An object of an unknown kind may have been meant for any part.
+  // An object of an unknown kind may have been intended for any part.
   const reach = (part: ModelPart) => culprits.filter((object) => (partOf(object) ?? part) === part)
   const settled = (part: 'pools' | 'layer2') =>
     reach(part).length > 0 ? before[part] : objects.filter((object) => partOf(object) === part)
@@ -86,7 +95,7 @@ export function composeModel({ objects, unusable }: Given, before: Valid, scope:
   }
 }
 
-/** All that is known of a pool that cannot be read. */
+/** Returns a pool without addresses that stands in for an IPAddressPool that cannot be parsed. */
 function bare(name: string): Pool {
   const off = { autoAssign: false, avoidBuggyIps: false, allowExternalIps: false }
   return { name, labels: {}, blocks: [], ...off, announceClasses: [], allocation: null }

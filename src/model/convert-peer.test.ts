@@ -25,29 +25,29 @@ const edited = (object: KubeObject, change: Spec): KubeObject => {
 const BASE = { myASN: 64500, peerASN: 64501, peerAddress: '192.0.2.1' }
 const SELECTORS = [{ matchLabels: { rack: 'a' }, matchExpressions: [{ key: 'zone', operator: 'Exists' }] }, {}]
 
-/** [name, fields of v1beta1 besides BASE, the same in v1beta2] */
+/** Each case is [name, v1beta1 fields in addition to BASE, expected v1beta2 fields]. */
 const RAISED: readonly (readonly [string, Spec, Spec])[] = [
-  ['nothing more, and no timer appears', {}, {}],
+  ['a minimal spec without adding timers', {}, {}],
   ['holdTime', { holdTime: '90s' }, { holdTime: '90s' }],
-  ['holdTime 0s stays 0s', { holdTime: '0s' }, { holdTime: '0s' }],
+  ['a holdTime of 0s unchanged', { holdTime: '0s' }, { holdTime: '0s' }],
   ['keepaliveTime', { keepaliveTime: '30s' }, { keepaliveTime: '30s' }],
   ['peerPort', { peerPort: 1179 }, { peerPort: 1179 }],
-  ['peerPort 0 is none, which v1beta2 refuses', { peerPort: 0 }, {}],
+  ['peerPort 0 to unset, because v1beta2 rejects it', { peerPort: 0 }, {}],
   ['sourceAddress', { sourceAddress: '192.0.2.9' }, { sourceAddress: '192.0.2.9' }],
   ['routerID', { routerID: '192.0.2.9' }, { routerID: '192.0.2.9' }],
   ['nodeSelectors', { nodeSelectors: SELECTORS }, { nodeSelectors: SELECTORS }],
-  ['no nodeSelectors', { nodeSelectors: [] }, { nodeSelectors: [] }],
+  ['empty nodeSelectors', { nodeSelectors: [] }, { nodeSelectors: [] }],
   ['password', { password: 'word' }, { password: 'word' }],
   ['bfdProfile', { bfdProfile: 'fast' }, { bfdProfile: 'fast' }],
   ['ebgpMultiHop', { ebgpMultiHop: true }, { ebgpMultiHop: true }],
 ]
 for (const [name, from, to] of RAISED) {
-  test(`v1beta1 to v1beta2: ${name}`, () => {
+  test(`convertBgpPeer to v1beta2 converts ${name}`, () => {
     assert.deepEqual(up(old({ ...BASE, ...from })), current({ ...BASE, ...to }))
   })
 }
 
-/** Each field that only v1beta2 has, in a spec with its default if that is added automatically. */
+/** Each field that only v1beta2 has, in a spec that includes any default that the API server adds. */
 const ONLY: readonly (readonly [string, Spec])[] = [
   ['connectTime', { ...BASE, connectTime: '10s' }],
   ['disableMP', { ...BASE, disableMP: true }],
@@ -63,7 +63,7 @@ const ONLY: readonly (readonly [string, Spec])[] = [
   ['vrf', { ...BASE, vrf: 'red' }],
 ]
 for (const [field, spec] of ONLY) {
-  test(`v1beta2 to v1beta1 and back keeps ${field}`, () => {
+  test(`convertBgpPeer preserves ${field} in a round trip through v1beta1`, () => {
     const lowered = down(current(spec))
     assert.equal(Object.hasOwn(specOf(lowered), field), false)
     assert.deepEqual(validateStructure(lowered), { ok: true, object: lowered, problems: [] })
@@ -75,7 +75,7 @@ const fieldsOf = (version: string) => {
   return Object.keys(CRD_SCHEMAS['metallb.io']?.['BGPPeer']?.[version]?.properties?.['spec']?.properties ?? {})
 }
 
-test('the fields above are all that only v1beta2 has', () => {
+test('the BGPPeer round-trip cases cover every field that only the v1beta2 schema has', () => {
   const only = fieldsOf('v1beta2').filter((field) => !fieldsOf('v1beta1').includes(field))
   assert.deepEqual(
     only,
@@ -83,62 +83,62 @@ test('the fields above are all that only v1beta2 has', () => {
   )
 })
 
-/** [name, v1beta2 spec, change in v1beta1, resulting v1beta2 spec] */
+/** Each case is [name, v1beta2 spec, edit made in v1beta1, expected v1beta2 spec]. */
 const EDITS: readonly (readonly [string, Spec, Spec, Spec])[] = [
   [
-    'a shared field wins, the rest comes back',
+    'applies a changed shared field and restores the rest',
     { ...BASE, vrf: 'red', holdTime: '90s' },
     { holdTime: '30s' },
     { ...BASE, vrf: 'red', holdTime: '30s' },
   ],
   [
-    'an address excludes the interface',
+    'drops interface when peerAddress is set',
     { myASN: 1, peerASN: 2, interface: 'eth1', vrf: 'red' },
     { peerAddress: '192.0.2.7' },
     { myASN: 1, peerASN: 2, peerAddress: '192.0.2.7', vrf: 'red' },
   ],
   [
-    'a number excludes dynamicASN',
+    'drops dynamicASN when peerASN is set',
     { myASN: 1, dynamicASN: 'internal', peerAddress: '192.0.2.1' },
     { peerASN: 3 },
     { myASN: 1, peerASN: 3, peerAddress: '192.0.2.1' },
   ],
   [
-    'a password excludes the Secret',
+    'drops passwordSecret when password is set',
     { ...BASE, passwordSecret: { name: 'bgp', key: 'password' } },
     { password: 'word' },
     { ...BASE, password: 'word' },
   ],
   [
-    'what contradicted itself before still does',
+    'preserves a conflict that existed before',
     { ...BASE, interface: 'eth1' },
     { holdTime: '30s' },
     { ...BASE, interface: 'eth1', holdTime: '30s' },
   ],
 ]
 for (const [name, spec, change, expected] of EDITS) {
-  test(`edited as v1beta1: ${name}`, () => {
+  test(`after a v1beta1 edit, convertBgpPeer ${name}`, () => {
     assert.deepEqual(up(edited(down(current(spec)), change)), current(expected))
   })
 }
 
-/** Text in the annotation that we did not write. */
+/** Annotation values that the conversion did not write. */
 const DATA: readonly (readonly [string, string])[] = [
   ['empty', ''],
-  ['no JSON', '{'],
+  ['invalid JSON', '{'],
   ['null', 'null'],
-  ['a list', '[]'],
-  ['spec is text', '{"spec":"x"}'],
-  ['unknown field', '{"spec":{"color":"red"}}'],
-  ['a shared field', '{"spec":{"myASN":1,"peerAddress":"192.0.2.66"}}'],
+  ['a JSON list', '[]'],
+  ['a spec that is a string', '{"spec":"x"}'],
+  ['an unknown field', '{"spec":{"color":"red"}}'],
+  ['a field that v1beta1 also has', '{"spec":{"myASN":1,"peerAddress":"192.0.2.66"}}'],
   ['prototype', '{"spec":{"__proto__":{"vrf":"red"},"constructor":"x"}}'],
-  ['wrong types', '{"spec":{"vrf":1,"passive":"yes","localASN":"1","dynamicASN":"x","connectTime":null}}'],
-  ['out of range', '{"spec":{"ttlSecurityHops":255,"localASN":0}}'],
-  ['wrong type inside', '{"spec":{"gracefulRestart":{"enabled":"yes"},"passwordSecret":{"name":1}}}'],
-  ['too much inside', '{"spec":{"gracefulRestart":{"enabled":true,"x":{}},"passwordSecret":{"x":"y"}}}'],
+  ['fields of the wrong type', '{"spec":{"vrf":1,"passive":"yes","localASN":"1","dynamicASN":"x","connectTime":null}}'],
+  ['values out of range', '{"spec":{"ttlSecurityHops":255,"localASN":0}}'],
+  ['nested fields of the wrong type', '{"spec":{"gracefulRestart":{"enabled":"yes"},"passwordSecret":{"name":1}}}'],
+  ['unknown nested fields', '{"spec":{"gracefulRestart":{"enabled":true,"x":{}},"passwordSecret":{"x":"y"}}}'],
 ]
 for (const [name, data] of DATA) {
-  test(`conversion data that nobody kept: ${name}`, () => {
+  test(`convertBgpPeer ignores an invalid conversion annotation: ${name}`, () => {
     assert.deepEqual(up(old(BASE, { [CONVERSION_DATA]: data, mine: 'x' })), {
       ...current(BASE),
       metadata: { ...current(BASE).metadata, annotations: { mine: 'x' } },
@@ -146,7 +146,7 @@ for (const [name, data] of DATA) {
   })
 }
 
-test('the annotation is there only while it says something, and the others stay', () => {
+test('convertBgpPeer writes the conversion annotation only when needed and preserves other annotations', () => {
   const lowered = down({ ...old({}, { mine: 'x', [CONVERSION_DATA]: 'stale' }), apiVersion: PEER_V1BETA2, spec: BASE })
   assert.deepEqual(lowered.metadata.annotations, { mine: 'x' })
   assert.deepEqual(Object.keys(down(current({ ...BASE, vrf: 'red' })).metadata.annotations), [CONVERSION_DATA])
@@ -154,19 +154,19 @@ test('the annotation is there only while it says something, and the others stay'
   assert.deepEqual(convertPeer(bare, PEER_V1BETA2), { ...bare, apiVersion: PEER_V1BETA2 })
 })
 
-test('an object that is in that version already, or has no spec to convert, is left alone', () => {
+test('convertBgpPeer leaves an object of the target version or a malformed spec unchanged', () => {
   const object = old(BASE, { [CONVERSION_DATA]: '{"spec":{"vrf":"red"}}' })
   assert.equal(convertPeer(object, PEER_V1BETA1), object)
   assert.deepEqual(up({ ...old({}), spec: 'x' }), { ...current({}), spec: 'x' })
 })
 
-test('a file of v1beta1 is read as the API server would convert it', () => {
+test('loadConfig converts a v1beta1 BGPPeer as the API server would', () => {
   const kept = down(peer('p', { vrf: 'red', connectTime: '7s' }))
   const loaded = load(kept).model?.peers[0]
   assert.deepEqual([loaded?.vrf, loaded?.connectMs], ['red', 7000])
 })
 
-// ── properties ──
+// Property tests
 const asJson = (value: object): Spec => ({ ...JSON.parse(JSON.stringify(value)) })
 const word = fc.string({ minLength: 1, maxLength: 8 })
 const selector = fc.record(
@@ -209,17 +209,17 @@ const only = {
   vrf: word,
 }
 
-test('property: v1beta2 → v1beta1 → v1beta2 changes nothing, contradictions included', () => {
+test('property: converting a BGPPeer from v1beta2 to v1beta1 and back changes nothing, even with conflicting fields', () => {
   const specs = fc.record({ ...shared, ...only }, { requiredKeys: ['myASN'] }).map(asJson)
   fc.assert(fc.property(specs, (spec) => assert.deepEqual(up(down(current(spec))), current(spec))))
 })
 
-test('property: v1beta1 → v1beta2 → v1beta1 changes nothing', () => {
+test('property: converting a BGPPeer from v1beta1 to v1beta2 and back changes nothing', () => {
   const specs = fc.record(shared, { requiredKeys: ['myASN', 'peerASN', 'peerAddress'] }).map(asJson)
   fc.assert(fc.property(specs, (spec) => assert.deepEqual(down(up(old(spec))), old(spec))))
 })
 
-test('property: every field that v1beta1 changes is what v1beta2 then has', () => {
+test('property: every BGPPeer field that is edited in v1beta1 has that value in v1beta2', () => {
   const specs = fc.record({ ...shared, ...only }, { requiredKeys: ['myASN'] }).map(asJson)
   const changes = fc.record(shared, { requiredKeys: [] }).map(asJson)
   fc.assert(

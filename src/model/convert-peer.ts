@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Converts a BGPPeer between its versions without loss.
+ * Converts a BGPPeer between API versions without loss.
  *
- * v1beta1 is a subset of v1beta2: its fields have the same names and meanings. An annotation keeps the fields that
- * v1beta1 lacks. They are restored from there, unless the v1beta1 object was changed to something that excludes them: a
- * user who writes `peerAddress` no longer means the `interface`, which v1beta1 does not show. Unset timers stay unset.
+ * v1beta1 is a subset of v1beta2, with the same field names and meanings. An annotation preserves the fields that
+ * v1beta1 does not have. They are restored from it unless the v1beta1 object was changed to something that excludes
+ * them: a user who sets `peerAddress` no longer means the `interface` that v1beta1 does not show. Unset timers stay
+ * unset.
  *
- * Anybody may have written the annotation, so only fields of the right type are restored. Their values are checked like
- * those of any other BGPPeer.
+ * The annotation is untrusted, so only fields of the right type are restored. Their values are validated like those of
+ * any other BGPPeer.
  */
 import { type Fields, fieldAt, fieldsOf, isRecord, listAt, parsedJson } from '../lib/unchecked.ts'
 import type { BGPPeerSpec, BGPPeerV1Beta1Spec } from './resources.generated.ts'
@@ -16,10 +17,10 @@ export const PEER_V1BETA1 = 'metallb.io/v1beta1'
 export const PEER_V1BETA2 = 'metallb.io/v1beta2'
 export type PeerVersion = typeof PEER_V1BETA1 | typeof PEER_V1BETA2
 
-/** The annotation in which a v1beta1 object keeps the fields that only v1beta2 has: JSON of `Kept`. */
+/** Annotation in which a v1beta1 BGPPeer preserves the fields that only v1beta2 has, as the JSON form of `Kept`. */
 export const CONVERSION_DATA = 'metallb.io/conversion-data'
 
-/** The fields that the conversion needs; `spec` is not trusted. */
+/** Fields of a BGPPeer that the conversion needs. `spec` is untrusted. */
 type PeerObject = Readonly<{
   apiVersion: string
   metadata: Readonly<{ annotations?: Readonly<Record<string, string>>; name?: unknown }>
@@ -29,7 +30,10 @@ type PeerObject = Readonly<{
 type Shared = keyof BGPPeerV1Beta1Spec
 type Only = Exclude<keyof BGPPeerSpec, Shared>
 
-/** `rivals`: fields of v1beta1 that were set although they exclude a kept one. Such an object stays invalid. */
+/**
+ * Content of the conversion annotation. `conflictingFields` lists v1beta1 fields that were set together with a
+ * preserved field that they exclude, so that such an object stays invalid.
+ */
 type Kept = Readonly<{ spec: Fields; rivals: readonly Shared[] }>
 
 const text = (value: unknown) => typeof value === 'string'
@@ -37,7 +41,7 @@ const flag = (value: unknown) => typeof value === 'boolean'
 const upTo = (most: number) => (value: unknown) =>
   Number.isInteger(value) && Number(value) >= 1 && Number(value) <= most
 
-/** The fields that only v1beta2 has, and whether the API server would accept a value. */
+/** Validators for the fields that only v1beta2 has. Each returns whether the API server would accept the value. */
 const CHECKS: Readonly<Record<Only, (value: unknown) => boolean>> = {
   connectTime: text,
   disableMP: flag,
@@ -55,14 +59,17 @@ const CHECKS: Readonly<Record<Only, (value: unknown) => boolean>> = {
 }
 const ONLY_V1BETA2: ReadonlyMap<string, (value: unknown) => boolean> = new Map(Object.entries(CHECKS))
 
-/** A field of v1beta1, and the one of v1beta2 that it excludes. */
+/** Pairs of a v1beta1 field and the v1beta2 field that is mutually exclusive with it. */
 const RIVALS: readonly (readonly [Shared, Only])[] = [
   ['peerAddress', 'interface'],
   ['peerASN', 'dynamicASN'],
   ['password', 'passwordSecret'],
 ]
 
-/** The object in the given version. Everything except `apiVersion`, `spec` and our annotation stays as it is. */
+/**
+ * Converts a BGPPeer to the given API version. Everything except `apiVersion`, `spec` and the conversion annotation is
+ * unchanged.
+ */
 export function convertPeer<T extends PeerObject>(object: T, apiVersion: PeerVersion): T {
   if (object.apiVersion === apiVersion) return object
   const spec = isRecord(object.spec) ? object.spec : undefined
@@ -77,13 +84,16 @@ export function convertPeer<T extends PeerObject>(object: T, apiVersion: PeerVer
   return { ...object, apiVersion, metadata, ...(spec && { spec: lower(spec) }) }
 }
 
-/** v1beta1 requires a peerASN and a peerAddress: a zero value means that there is none. */
+/** Converts a spec to v1beta1. That version requires peerASN and peerAddress, so zero values stand for unset fields. */
 function lower(spec: Fields): Fields {
   const shared = Object.entries(spec).filter(([key]) => !ONLY_V1BETA2.has(key))
   return { peerASN: 0, peerAddress: '', ...Object.fromEntries(shared) }
 }
 
-/** Zero values mean unset, and v1beta2 rejects port 0. */
+/**
+ * Converts a spec to v1beta2 and restores the preserved fields. Zero values are dropped, because they mean unset and
+ * v1beta2 rejects port 0.
+ */
 function raise(spec: Fields, { spec: kept, rivals }: Kept): Fields {
   const raised = without(spec, { peerASN: 0, peerAddress: '', peerPort: 0 })
   const excluded = RIVALS.filter(([shared]) => isSet(raised[shared]) && !rivals.includes(shared)).map(
@@ -93,7 +103,10 @@ function raise(spec: Fields, { spec: kept, rivals }: Kept): Fields {
   return { ...raised, ...Object.fromEntries(restored) }
 }
 
-/** Null: v1beta1 can express everything. Defaults of v1beta2 are not kept, because the API server sets them again. */
+/**
+ * Returns the fields that v1beta1 cannot express, or null if there are none. v1beta2 defaults are omitted, because the
+ * API server sets them again.
+ */
 function keep(spec: Fields): Kept | null {
   const only = Object.entries(spec).filter(([key]) => ONLY_V1BETA2.has(key))
   const kept = without(Object.fromEntries(only), { disableMP: false, dualStackAddressFamily: false })
@@ -102,7 +115,7 @@ function keep(spec: Fields): Kept | null {
   return { spec: kept, rivals: both.map(([shared]) => shared) }
 }
 
-/** Invalid data counts as nothing kept. */
+/** Parses the conversion annotation, ignoring invalid content. */
 function readKept(data: string | undefined): Kept {
   const kept = parsedJson(data ?? '{}')
   const fields = Object.entries(fieldsOf(fieldAt(kept, 'spec'))).filter(([key, value]) =>
@@ -113,7 +126,9 @@ function readKept(data: string | undefined): Kept {
   return { spec: Object.fromEntries(fields), rivals: shared }
 }
 
-/** An object that has no annotations, and needs none, gets no empty map. */
+/**
+ * Returns the object's metadata with these annotations. Does not add an empty map to an object that had no annotations.
+ */
 function withAnnotations({ metadata }: PeerObject, annotations: Readonly<Record<string, string>>) {
   if (metadata.annotations === undefined && Object.keys(annotations).length === 0) return metadata
   return { ...metadata, annotations }

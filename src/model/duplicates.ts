@@ -2,8 +2,8 @@
 import type { Reporter } from './report.ts'
 
 /**
- * Reports every entry of a list that repeats an earlier one. Entries with equal `keys` are equal; `field` is the path
- * of the list, and `what` names one of its entries.
+ * Reports a duplicateEntry error for each list entry whose key equals that of an earlier entry. `field` is the path of
+ * the list, and `what` names an entry in the message.
  */
 export function reportDuplicates(
   keys: readonly string[],

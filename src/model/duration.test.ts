@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseDuration } from './duration.ts'
 
-/** After the documentation of Go's time.ParseDuration. */
+/** Cases based on the documentation of Go's time.ParseDuration. */
 const CASES: readonly (readonly [string, number | undefined])[] = [
   ['0', 0],
   ['-0', 0],
@@ -37,5 +37,6 @@ const CASES: readonly (readonly [string, number | undefined])[] = [
   ['99999999999h', undefined],
 ]
 for (const [text, expected] of CASES) {
-  test(`${JSON.stringify(text)} is ${expected ?? 'no duration'}`, () => assert.equal(parseDuration(text), expected))
+  test(`parseDuration(${JSON.stringify(text)}) returns ${expected ?? 'undefined'}`, () =>
+    assert.equal(parseDuration(text), expected))
 }

@@ -10,17 +10,18 @@ const MS: Readonly<Record<string, number>> = {
   h: 3_600_000,
 }
 
-/** The limit of an int64 of nanoseconds, about 292 years. */
+/** Maximum duration in milliseconds: the limit of an int64 of nanoseconds, about 292 years. */
 const LONGEST_MS = 2 ** 63 / 1e6
 /**
- * Digits can be split in only one way: otherwise a long row of them would take minutes. The letters are escaped: a
- * single character beyond Latin-1 makes V8 store the whole bundle with two bytes per character.
+ * Matches one number with its unit. Digits can be split in only one way, because backtracking over a long run of them
+ * would take minutes. The micro signs are escaped, because a single character beyond Latin-1 makes V8 store the whole
+ * bundle with two bytes per character.
  */
 const TERM = /(\d+(?:\.\d*)?|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h)/y
 
 /**
- * The milliseconds of a duration in the syntax of Go's time.ParseDuration (`90s`, `1m30s`, `1.5h`, `-1s`, `0`), which
- * all durations in metallb.io have; undefined: the text is no duration.
+ * Parses a duration in the syntax of Go's time.ParseDuration (`90s`, `1m30s`, `1.5h`, `-1s`, `0`), which all durations
+ * in metallb.io use. Returns milliseconds, or undefined if the text is invalid.
  */
 export function parseDuration(text: string): number | undefined {
   const sign = text.startsWith('-') ? -1 : 1
@@ -33,6 +34,6 @@ export function parseDuration(text: string): number | undefined {
     if (!term) return undefined
     total += Number(term[1]) * (MS[term[2] ?? ''] ?? 0)
   }
-  // Floating point leaves errors below a nanosecond.
+  // Round to whole nanoseconds to remove floating-point errors.
   return total > LONGEST_MS ? undefined : (sign * Math.round(total * 1e6)) / 1e6 || 0
 }

@@ -5,23 +5,23 @@ import { ObjectProblems, Section } from './read.ts'
 /** One endpoint of an EndpointSlice, with the fields that matter for announcements. */
 export type Endpoint = Readonly<{
   nodeName: string | null
-  /** conditions.ready is true or absent, or conditions.serving is true. */
+  /** True if conditions.ready is true or absent, or conditions.serving is true. */
   canServe: boolean
   /**
-   * It can serve, but its Pod is shutting down: conditions.terminating is true, or it is serving without being ready. With
-   * publishNotReadyAddresses such an endpoint stays ready. It counts as terminating all the same, because Services that share
-   * an address must elect the same node whether or not they set that field.
+   * Set if the endpoint can serve but its Pod is shutting down: conditions.terminating is true, or it is serving
+   * without being ready. With publishNotReadyAddresses such an endpoint stays ready. It is still treated as
+   * terminating, because Services that share an address must elect the same node whether or not they set that field.
    */
   isTerminating?: true
-  /** The number of its addresses; BGP needs at least one. */
+  /** Number of addresses of the endpoint. BGP announcements require at least one. */
   addresses: number
 }>
 
 const SERVICE_LABEL = 'kubernetes.io/service-name'
 
 /**
- * Reads an EndpointSlice: its Service (`namespace/name`) and its endpoints; null: it belongs to no Service. Invalid
- * endpoints are left out, so that nothing is announced because of them.
+ * Parses an EndpointSlice into the key of its Service (`namespace/name`) and its endpoints. Returns null if the slice
+ * belongs to no Service. Invalid endpoints are omitted, so that they never cause an announcement.
  */
 export function parseEndpointSlice(object: KubeObject): { service: string; endpoints: Endpoint[] } | null {
   const { namespace, labels } = object.metadata

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Gives what two objects both have to the one that replaces the other (replaces.ts): addresses, or sessions. */
+/**
+ * Applies the metallb.io/replaces annotation (replaces.ts): addresses or BGP sessions that two objects have in common
+ * go to the replacing object.
+ */
 import { formatRange, gapsIn, overlap } from '../lib/prefix.ts'
 import { type Node, shareNode } from './node.ts'
 import type { Peer } from './peer.ts'
@@ -7,7 +10,10 @@ import { describePlace } from './peer-conflicts.ts'
 import type { AddressBlock, Pool } from './pool.ts'
 import { type Replacements, withPartners } from './replaces.ts'
 
-/** `whole`: the pools with all addresses of their specs. `inUse`: without the addresses that newer pools take over. */
+/**
+ * Assigns overlapping addresses to the replacing pools. Returns the pools with all addresses of their specs (`full`),
+ * and without the addresses that newer pools take over (`inUse`).
+ */
 export function handOverPools(
   pools: readonly Pool[],
   replacements: Replacements,
@@ -25,7 +31,7 @@ export function handOverPools(
   return { whole, inUse }
 }
 
-/** The blocks in their order, without the addresses of these pools. */
+/** Returns the address blocks in their original order, without the addresses of these pools. */
 function without(blocks: readonly AddressBlock[], pools: readonly Pool[]): readonly AddressBlock[] {
   const ranges = pools.flatMap((pool) => pool.blocks.map(({ range }) => range))
   const taken = ranges.toSorted((a, b) => (a.first < b.first ? -1 : 1))
@@ -36,7 +42,7 @@ function without(blocks: readonly AddressBlock[], pools: readonly Pool[]): reado
   })
 }
 
-/** The peers, each without the nodes from which a newer peer leads to the same router. */
+/** Returns the BGP peers, removing from each the nodes on which a replacing peer connects to the same router. */
 export function handOverPeers(
   peers: readonly Peer[],
   replacements: Replacements,

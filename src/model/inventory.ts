@@ -15,13 +15,18 @@ const CONFIGURATION_KINDS: ReadonlySet<string> = new Set([
 const CORE_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace', 'Secret', 'ConfigMap'])
 const NAMESPACED: ReadonlySet<string> = new Set(['Secret', 'ConfigMap'])
 
-/** The objects of a configuration, by kind and name. Conflicts are reported at the later object in this order. */
+/**
+ * Configuration objects indexed by kind and sorted by name. A conflict is reported on the later object in this order.
+ */
 export type Inventory = Readonly<{
   of(kind: string): readonly KubeObject[]
   named(kind: string, name: string): KubeObject | undefined
 }>
 
-/** Collects the objects of a configuration. metallb.io objects outside `namespace` are reported and left out. */
+/**
+ * Indexes configuration objects by kind and name. metallb.io objects outside `namespace` are reported as errors and
+ * omitted.
+ */
 export function takeInventory(
   objects: Iterable<KubeObject>,
   { namespace, report }: { namespace: string; report: Report },
@@ -45,7 +50,9 @@ export function takeInventory(
   }
 }
 
-/** Whether the object belongs to a configuration, even if it is one of metallb.io in the wrong namespace. */
+/**
+ * Returns whether the object is an input to the configuration. This includes metallb.io objects in the wrong namespace.
+ */
 export function isConfiguration(object: KubeObject, namespace: string): boolean {
   const { apiVersion, kind, metadata } = object
   if (isApprovalList(object)) return false

@@ -8,7 +8,7 @@ import type { KubeObject } from '../lib/object.ts'
 const labels = (key: string, value: string) => ({ matchLabels: { [key]: value } })
 const selective = { serviceSelectors: [labels('app', 'web')] }
 
-/** The objects of every case: two nodes, two pools of IPv4, one of both families, an external and an internal peer. */
+/** Objects common to all cases: two nodes, two IPv4 pools, one dual-stack pool, an eBGP peer and an iBGP peer. */
 const WORLD = [
   node('n1', { zone: 'a' }),
   node('n2', { zone: 'b' }),
@@ -26,40 +26,40 @@ const both = { ...wide, peers: ['tor', 'core'] }
 const dual = { ipAddressPools: ['dual'], peers: ['tor'] }
 
 const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  ['a plain one of each', [l2('l'), bgp('b', { peers: ['tor'] })], []],
+  ['loadConfig accepts a plain L2Advertisement and BGPAdvertisement', [l2('l'), bgp('b', { peers: ['tor'] })], []],
   [
-    'a pool twice',
+    'loadConfig rejects a duplicate pool in an L2Advertisement',
     [l2('a', { ipAddressPools: ['wide', 'wide'] })],
     ['L2Advertisement/a spec.ipAddressPools[1] duplicateEntry'],
   ],
   [
-    'a pool twice, over BGP',
+    'loadConfig rejects a duplicate pool in a BGPAdvertisement',
     [bgp('a', { ...wide, ipAddressPools: ['wide', 'wide'] })],
     ['BGPAdvertisement/a spec.ipAddressPools[1] duplicateEntry'],
   ],
   [
-    'a pool selector twice',
+    'loadConfig rejects a duplicate pool selector in an L2Advertisement',
     [l2('a', { ipAddressPoolSelectors: [labels('size', 'l'), labels('size', 'l')] })],
     ['L2Advertisement/a spec.ipAddressPoolSelectors[1] duplicateEntry'],
   ],
   [
-    'a node selector twice',
+    'loadConfig rejects a duplicate node selector in an L2Advertisement',
     [l2('a', { nodeSelectors: [host('n1', 'n2'), host('n2', 'n1')] })],
     ['L2Advertisement/a spec.nodeSelectors[1] duplicateEntry'],
   ],
   [
-    'a service selector twice',
+    'loadConfig rejects a duplicate service selector in an L2Advertisement',
     [l2('a', { serviceSelectors: [{}, {}] })],
     ['L2Advertisement/a spec.serviceSelectors[1] duplicateEntry'],
   ],
   [
-    'a service selector twice, over BGP',
+    'loadConfig rejects a duplicate service selector in a BGPAdvertisement',
     [bgp('a', { ...wide, serviceSelectors: [{}, {}] })],
     ['BGPAdvertisement/a spec.serviceSelectors[1] duplicateEntry'],
   ],
-  ['an interface twice is no matter', [l2('a', { interfaces: ['eth0', 'eth0'] })], []],
+  ['loadConfig accepts a duplicate interface in an L2Advertisement', [l2('a', { interfaces: ['eth0', 'eth0'] })], []],
   [
-    'a preference that no selector is',
+    'loadConfig rejects an invalid selector in preferredNodeSelectors',
     [
       l2('a', {
         preferredNodeSelectors: [{ weight: 1, preference: { matchExpressions: [{ key: 'a', operator: 'Is' }] } }],
@@ -68,7 +68,7 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
     ['L2Advertisement/a spec.preferredNodeSelectors[0].preference.matchExpressions[0] invalidSelector'],
   ],
   [
-    'a preference twice adds up',
+    'loadConfig accepts duplicate preferredNodeSelectors',
     [
       l2('a', {
         preferredNodeSelectors: [
@@ -79,104 +79,116 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
     ],
     [],
   ],
-  ['a peer twice', [bgp('a', { ...wide, peers: ['tor', 'tor'] })], ['BGPAdvertisement/a spec.peers[1] duplicateEntry']],
   [
-    'a community twice',
+    'loadConfig rejects a duplicate peer in a BGPAdvertisement',
+    [bgp('a', { ...wide, peers: ['tor', 'tor'] })],
+    ['BGPAdvertisement/a spec.peers[1] duplicateEntry'],
+  ],
+  [
+    'loadConfig rejects a duplicate community in a BGPAdvertisement',
     [bgp('a', { ...wide, communities: ['gold', '1:1', 'gold'] })],
     ['BGPAdvertisement/a spec.communities[2] duplicateEntry'],
   ],
-  ['a name and its value are no duplicate', [bgp('a', { ...wide, communities: ['gold', '64500:1'] })], []],
   [
-    'an unknown name of a community',
+    'loadConfig accepts a community alias together with its value',
+    [bgp('a', { ...wide, communities: ['gold', '64500:1'] })],
+    [],
+  ],
+  [
+    'loadConfig reports an unknown community alias as transient',
     [bgp('a', { ...wide, communities: ['silver'] })],
     ['transient BGPAdvertisement/a spec.communities[0] unknownCommunity'],
   ],
   [
-    'a community above 16 bits',
+    'loadConfig rejects a community value above 16 bits',
     [bgp('a', { ...wide, communities: ['1:65536'] })],
     ['BGPAdvertisement/a spec.communities[0] invalidCommunity'],
   ],
   [
-    'a community whose object is wrong is blamed there only',
+    'loadConfig reports an invalid community alias only on its Community object',
     [community('x', { name: 'bad', value: 'x' }), bgp('a', { ...wide, communities: ['bad'] })],
     ['Community/x spec.communities[0].value invalidCommunity'],
   ],
   [
-    'IPv4 prefixes of 33 bits',
+    'loadConfig rejects an aggregationLength of 33',
     [bgp('a', { ...wide, aggregationLength: 33 })],
     ['BGPAdvertisement/a spec.aggregationLength invalidAggregationLength'],
   ],
   [
-    'IPv6 prefixes of 129 bits',
+    'loadConfig rejects an aggregationLengthV6 of 129',
     [bgp('a', { ...wide, aggregationLengthV6: 129 })],
     ['BGPAdvertisement/a spec.aggregationLengthV6 invalidAggregationLength'],
   ],
   [
-    'aggregation with service selectors',
+    'loadConfig rejects IPv4 aggregation with serviceSelectors',
     [bgp('a', { ...wide, ...selective, aggregationLength: 31 })],
     ['BGPAdvertisement/a spec.aggregationLength selectorsWithAggregation'],
   ],
   [
-    'IPv6 aggregation with service selectors',
+    'loadConfig rejects IPv6 aggregation with serviceSelectors',
     [bgp('a', { ...wide, ...selective, aggregationLengthV6: 127 })],
     ['BGPAdvertisement/a spec.aggregationLengthV6 selectorsWithAggregation'],
   ],
   [
-    'usual lengths with service selectors',
+    'loadConfig accepts host-route aggregation lengths with serviceSelectors',
     [bgp('a', { ...wide, ...selective, aggregationLength: 32, aggregationLengthV6: 128 })],
     [],
   ],
-  ['an aggregate as wide as the pool', [bgp('a', { ...wide, aggregationLength: 24 })], []],
+  ['loadConfig accepts an aggregate as wide as the pool', [bgp('a', { ...wide, aggregationLength: 24 })], []],
   [
-    'an aggregate wider than the pool',
+    'loadConfig rejects an aggregate wider than the pool',
     [bgp('a', { ...wide, aggregationLength: 23 })],
     ['BGPAdvertisement/a spec.aggregationLength aggregationExceedsPool'],
   ],
   [
-    'an aggregate as wide as one prefix of a range',
+    'loadConfig accepts an aggregate as wide as one prefix of an address range',
     [bgp('a', { ...wide, ipAddressPools: ['narrow'], aggregationLength: 29 })],
     [],
   ],
   [
-    'an aggregate wider than every prefix of a range',
+    'loadConfig rejects an aggregate wider than every prefix of an address range',
     [bgp('a', { ...wide, ipAddressPools: ['narrow'], aggregationLength: 28 })],
     ['BGPAdvertisement/a spec.aggregationLength aggregationExceedsPool'],
   ],
   [
-    'an IPv6 aggregate wider than the pool',
+    'loadConfig rejects an IPv6 aggregate wider than the pool',
     [bgp('a', { ...dual, aggregationLengthV6: 63 })],
     ['BGPAdvertisement/a spec.aggregationLengthV6 aggregationExceedsPool'],
   ],
-  ['an IPv6 length over IPv4 pools is no matter', [bgp('a', { ...wide, aggregationLengthV6: 1 })], []],
+  ['loadConfig ignores aggregationLengthV6 for IPv4 pools', [bgp('a', { ...wide, aggregationLengthV6: 1 })], []],
   [
-    'two localPrefs for one prefix',
+    'loadConfig rejects two localPref values for one prefix',
     [bgp('b', { ...both, localPref: 50 }), bgp('a', { ...both, localPref: 100 })],
     ['BGPAdvertisement/b spec.localPref localPrefConflict'],
   ],
   [
-    'a localPref and none',
+    'loadConfig rejects a set and an unset localPref for one prefix',
     [bgp('a', { ...both, localPref: 100 }), bgp('b', both)],
     ['BGPAdvertisement/b spec.localPref localPrefConflict'],
   ],
-  ['none and 0 are the same', [bgp('a', both), bgp('b', { ...both, localPref: 0 })], []],
-  ['one localPref twice', [bgp('a', { ...both, localPref: 100 }), bgp('b', { ...both, localPref: 100 })], []],
+  ['loadConfig treats localPref 0 as unset', [bgp('a', both), bgp('b', { ...both, localPref: 0 })], []],
   [
-    'two localPrefs for two pools',
+    'loadConfig accepts the same localPref in two advertisements',
+    [bgp('a', { ...both, localPref: 100 }), bgp('b', { ...both, localPref: 100 })],
+    [],
+  ],
+  [
+    'loadConfig accepts different localPref values for different pools',
     [bgp('a', { ...both, localPref: 1 }), bgp('b', { ...both, localPref: 2, ipAddressPools: ['narrow'] })],
     [],
   ],
   [
-    'two localPrefs to two peers',
+    'loadConfig accepts different localPref values for different peers',
     [bgp('a', { ...wide, peers: ['core'], localPref: 1 }), bgp('b', { ...wide, localPref: undefined })],
     [],
   ],
   [
-    'no peers means all of them',
+    'loadConfig treats an empty peer list as all peers when comparing localPref',
     [bgp('a', { ipAddressPools: ['wide'], localPref: 1 }), bgp('b', wide)],
     ['BGPAdvertisement/b spec.localPref localPrefConflict'],
   ],
   [
-    'two localPrefs from two nodes',
+    'loadConfig accepts different localPref values on different nodes',
     [
       bgp('a', { ...both, localPref: 1, nodeSelectors: [host('n1')] }),
       bgp('b', { ...both, localPref: 2, nodeSelectors: [host('n2')] }),
@@ -184,12 +196,12 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
     [],
   ],
   [
-    'two localPrefs for two lengths',
+    'loadConfig accepts different localPref values for different aggregation lengths',
     [bgp('a', { ...both, localPref: 1 }), bgp('b', { ...both, localPref: 2, aggregationLength: 24 })],
     [],
   ],
   [
-    'the other family has to differ as well',
+    "loadConfig rejects different localPref values when only one family's aggregation length differs",
     [bgp('a', { ...dual }), bgp('b', { ...dual, peers: ['tor', 'nobody'], localPref: 2, aggregationLength: 24 })],
     [
       'warning BGPAdvertisement/b spec.peers[1] unknownPeer',
@@ -198,7 +210,7 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
     ],
   ],
   [
-    'with both lengths different there is no conflict',
+    "loadConfig accepts different localPref values when both families' aggregation lengths differ",
     [
       bgp('a', { ...dual, med: 1 }),
       bgp('b', { ...dual, localPref: 2, aggregationLength: 24, aggregationLengthV6: 64 }),
@@ -206,54 +218,62 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
     ['warning BGPAdvertisement/b spec.localPref localPrefOnEbgp'],
   ],
   [
-    'with service selectors it depends on the Service',
+    'loadConfig skips the localPref check for an advertisement with serviceSelectors',
     [bgp('a', { ...both, localPref: 1, ...selective }), bgp('b', { ...both, localPref: 2 })],
     [],
   ],
   [
-    'prepending the AS of the peer',
+    "loadConfig rejects prepending the peer's ASN",
     [bgp('a', { ...wide, asPrepend: { count: 1, asn: 64501 } })],
     ['BGPAdvertisement/a spec.asPrepend.asn prependsPeerAsn'],
   ],
   [
-    'prepending it to a peer elsewhere',
+    'loadConfig accepts prepending the ASN of a peer on other nodes',
     [
       peer('far', { peerASN: 64777, peerAddress: '192.0.2.252', nodeSelectors: [host('n1')] }),
       bgp('a', { ...wide, peers: ['far'], nodeSelectors: [host('n2')], asPrepend: { count: 1, asn: 64777 } }),
     ],
     [],
   ],
-  ['prepending our own AS', [bgp('a', { ...wide, asPrepend: { count: 10, asn: 64500 } })], []],
-  ['prepending our own AS reaches no internal peer', [bgp('a', { ...both, asPrepend: { count: 1 } })], []],
-  ['echo mode and IPv6', [bgp('a', { ...dual, peers: ['core'] })], ['BGPAdvertisement/a spec.peers echoWithIpv6']],
-  ['echo mode and IPv4', [bgp('a', { ...wide, peers: ['core'] })], []],
-  ['IPv6 to a peer without echo mode', [bgp('a', dual)], []],
+  ['loadConfig accepts prepending the local ASN', [bgp('a', { ...wide, asPrepend: { count: 10, asn: 64500 } })], []],
   [
-    'echo mode among all peers',
+    'loadConfig accepts asPrepend on an advertisement that includes an iBGP peer',
+    [bgp('a', { ...both, asPrepend: { count: 1 } })],
+    [],
+  ],
+  [
+    'loadConfig rejects BFD echo mode with an IPv6 pool',
+    [bgp('a', { ...dual, peers: ['core'] })],
+    ['BGPAdvertisement/a spec.peers echoWithIpv6'],
+  ],
+  ['loadConfig accepts BFD echo mode with an IPv4 pool', [bgp('a', { ...wide, peers: ['core'] })], []],
+  ['loadConfig accepts an IPv6 pool for a peer without echo mode', [bgp('a', dual)], []],
+  [
+    'loadConfig rejects an IPv6 pool for all peers when one uses echo mode',
     [bgp('a', { ipAddressPools: ['dual'] })],
     ['BGPAdvertisement/a spec.peers echoWithIpv6'],
   ],
   [
-    'a pool that does not exist',
+    'loadConfig warns about an unknown pool in an L2Advertisement',
     [l2('a', { ipAddressPools: ['wide', 'wode'] })],
     ['warning L2Advertisement/a spec.ipAddressPools[1] unknownPool'],
   ],
   [
-    'a pool that does not exist, over BGP',
+    'loadConfig warns about an unknown pool in a BGPAdvertisement',
     [bgp('a', { ...wide, ipAddressPools: ['ghost'] })],
     ['warning BGPAdvertisement/a spec.ipAddressPools[0] unknownPool'],
   ],
   [
-    'a peer that does not exist',
+    'loadConfig warns about an unknown peer in a BGPAdvertisement',
     [bgp('a', { ...wide, peers: ['tor', 'router1.example.com'] })],
     ['warning BGPAdvertisement/a spec.peers[1] unknownPeer'],
   ],
   [
-    'localPref to external peers only',
+    'loadConfig warns about localPref with only eBGP peers',
     [bgp('a', { ...wide, localPref: 100 })],
     ['warning BGPAdvertisement/a spec.localPref localPrefOnEbgp'],
   ],
-  ['localPref to an internal peer as well', [bgp('a', { ...both, localPref: 100 })], []],
+  ['loadConfig accepts localPref when one peer is iBGP', [bgp('a', { ...both, localPref: 100 })], []],
 ]
 for (const [name, objects, expected] of CASES) {
   test(name, () => {
@@ -266,84 +286,92 @@ for (const [name, objects, expected] of CASES) {
   })
 }
 
-/** The parts that the message has to contain: both sides of a conflict, and the figures. */
+/** Fragments that each message must contain: both sides of a conflict, and the relevant values. */
 const MESSAGES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
   [
-    'the pool, its widest prefix and the length',
+    'the pool, its widest prefix and the aggregation length',
     [bgp('a', { ...wide, ipAddressPools: ['narrow'], aggregationLength: 24 })],
     ['narrow', '29', '24'],
   ],
   [
-    'both advertisements, both values and the pool',
+    'both advertisements, both localPref values and the pool',
     [bgp('a', { ...both, localPref: 100 }), bgp('b', { ...both, localPref: 50 })],
     ['a (localPref 100)', 'b (localPref 50)', 'wide'],
   ],
   [
-    'the peers there are',
+    'the existing peers for an unknown peer',
     [bgp('a', { ...wide, peers: ['router1.example.com'] })],
     ['router1.example.com', 'core', 'tor'],
   ],
-  ['the peer that was meant', [bgp('a', { ...wide, peers: ['tar'] })], ['did you mean tor?']],
-  ['the pool that was meant', [l2('a', { ipAddressPools: ['narow'] })], ['did you mean narrow?']],
-  ['the name that was meant', [bgp('a', { ...wide, communities: ['gald'] })], ['did you mean gold?']],
+  ['the closest peer for a misspelled one', [bgp('a', { ...wide, peers: ['tar'] })], ['did you mean tor?']],
+  ['the closest pool for a misspelled one', [l2('a', { ipAddressPools: ['narow'] })], ['did you mean narrow?']],
   [
-    'the profile that was meant',
+    'the closest community alias for a misspelled one',
+    [bgp('a', { ...wide, communities: ['gald'] })],
+    ['did you mean gold?'],
+  ],
+  [
+    'the closest BFDProfile for a misspelled one',
     [peer('x', { peerAddress: '192.0.2.9', bfdProfile: 'plaine' })],
     ['did you mean plain?'],
   ],
 ]
 for (const [name, objects, words] of MESSAGES) {
-  test(`a message names ${name}`, () => {
+  test(`a loadConfig problem message names ${name}`, () => {
     const [problem] = load(...WORLD, ...objects).problems
     for (const word of words) assert.ok(problem?.message.includes(word), problem?.message)
   })
 }
 
 const everywhere = ['dual', 'narrow', 'wide']
-/** The pools that an advertisement applies to. */
+/** Each case lists the pools that an advertisement applies to. */
 const CHOICES: readonly (readonly [string, object, readonly string[]])[] = [
-  ['neither names nor selectors: all', {}, everywhere],
+  ['all pools without names or selectors', {}, everywhere],
   ['names', { ipAddressPools: ['wide'] }, ['wide']],
   ['selectors', { ipAddressPoolSelectors: [labels('size', 'l')] }, ['dual', 'wide']],
   [
-    'names and selectors together',
+    'the union of names and selectors',
     { ipAddressPools: ['narrow'], ipAddressPoolSelectors: [labels('size', 'l')] },
     everywhere,
   ],
-  ['selectors that match nothing: none', { ipAddressPoolSelectors: [labels('size', 'xl')] }, []],
-  ['an empty selector: all', { ipAddressPoolSelectors: [{}] }, everywhere],
-  ['an unknown name: none', { ipAddressPools: ['ghost'] }, []],
+  ['no pool when the selectors match nothing', { ipAddressPoolSelectors: [labels('size', 'xl')] }, []],
+  ['all pools for an empty selector', { ipAddressPoolSelectors: [{}] }, everywhere],
+  ['no pool for an unknown name', { ipAddressPools: ['ghost'] }, []],
 ]
 for (const [name, spec, expected] of CHOICES) {
-  test(`pools of an advertisement: ${name}`, () => {
+  test(`loadConfig selects the pools of an advertisement: ${name}`, () => {
     const { model } = load(...WORLD, l2('l', spec), bgp('b', { peers: ['tor'], ...spec }))
     assert.deepEqual([...(model?.l2ByPool.keys() ?? [])], expected)
     assert.deepEqual([...(model?.bgpByPool.keys() ?? [])], expected)
   })
 }
 
-/** The names of the L2Advertisements attached to pool wide. */
+/** Each case lists the names of the L2Advertisements that apply to the pool `wide`. */
 const ATTACHED: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  ['identical ones count once', [l2('a'), l2('b')], ['a']],
+  ['merges identical L2Advertisements', [l2('a'), l2('b')], ['a']],
   [
-    'the order of interfaces and selectors does not matter',
+    'merges L2Advertisements that differ only in the order of interfaces and selectors',
     [
       l2('a', { interfaces: ['eth0', 'eth1'], serviceSelectors: [labels('a', '1'), labels('b', '2')] }),
       l2('b', { interfaces: ['eth1', 'eth0'], serviceSelectors: [labels('b', '2'), labels('a', '1')] }),
     ],
     ['a'],
   ],
-  ['by name and by label counts once', [l2('a', { ipAddressPools: ['wide'], ipAddressPoolSelectors: [{}] })], ['a']],
   [
-    'selectors that choose the same nodes are identical',
+    'lists an L2Advertisement once when it selects a pool by name and by label',
+    [l2('a', { ipAddressPools: ['wide'], ipAddressPoolSelectors: [{}] })],
+    ['a'],
+  ],
+  [
+    'merges L2Advertisements whose selectors match the same nodes',
     [l2('a', { nodeSelectors: [labels('zone', 'a')] }), l2('b', { nodeSelectors: [host('n1')] })],
     ['a'],
   ],
-  ['other nodes', [l2('a'), l2('b', { nodeSelectors: [host('n1')] })], ['a', 'b']],
-  ['other interfaces', [l2('a'), l2('b', { interfaces: ['eth0'] })], ['a', 'b']],
-  ['other Services', [l2('a'), l2('b', selective)], ['a', 'b']],
+  ['keeps L2Advertisements for different nodes', [l2('a'), l2('b', { nodeSelectors: [host('n1')] })], ['a', 'b']],
+  ['keeps L2Advertisements for different interfaces', [l2('a'), l2('b', { interfaces: ['eth0'] })], ['a', 'b']],
+  ['keeps L2Advertisements for different Services', [l2('a'), l2('b', selective)], ['a', 'b']],
   [
-    'scores always count',
+    'keeps identical L2Advertisements with preferredNodeSelectors',
     [
       l2('a', { preferredNodeSelectors: [{ weight: 5, preference: {} }] }),
       l2('b', { preferredNodeSelectors: [{ weight: 5, preference: {} }] }),
@@ -352,7 +380,7 @@ const ATTACHED: readonly (readonly [string, readonly KubeObject[], readonly stri
   ],
 ]
 for (const [name, objects, expected] of ATTACHED) {
-  test(`layer 2: ${name}`, () => {
+  test(`loadConfig ${name}`, () => {
     const { model } = load(...WORLD, ...objects)
     assert.deepEqual(
       model?.l2ByPool.get('wide')?.map(({ name: attached }) => attached),
@@ -361,7 +389,7 @@ for (const [name, objects, expected] of ATTACHED) {
   })
 }
 
-test('scores are sums of matching weights, of eligible nodes only', () => {
+test('loadConfig sums the weights of matching preferredNodeSelectors for eligible nodes only', () => {
   const preferredNodeSelectors = [
     { weight: 10, preference: {} },
     { weight: 5, preference: labels('zone', 'a') },
@@ -378,7 +406,7 @@ test('scores are sums of matching weights, of eligible nodes only', () => {
   assert.deepEqual(scores({ nodeSelectors: [host('n2')] }), new Map([['n2', 10]]))
 })
 
-test('an advertisement for BGP with everything set', () => {
+test('loadConfig parses a BGPAdvertisement with all fields set', () => {
   const spec = {
     ...wide,
     nodeSelectors: [host('n1')],
@@ -406,7 +434,7 @@ test('an advertisement for BGP with everything set', () => {
   ])
 })
 
-test('500 advertisements that contradict each other are a few problems each, and read within a second', async () => {
+test('loadConfig reports a bounded number of problems for 500 conflicting advertisements within a second', async () => {
   const ads = Array.from({ length: 500 }, (_, index) => {
     return bgp(`a${index}`, { localPref: index + 1, aggregationLength: 31 })
   })

@@ -22,146 +22,202 @@ const withSecret = (passwordSecret: object, ...objects: KubeObject[]) => [peer('
 const one = (spec: object): KubeObject[] => [peer('p', spec)]
 const unset = undefined
 
-/** For each rule, an object that violates it and one that is just valid. */
+/** For each validation rule, an object that violates it and one that is just valid. */
 const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  ['a plain peer', one({}), []],
-  ['without our ASN', one({ myASN: 0 }), ['spec.myASN missingMyAsn']],
-  ['the highest ASN', one({ myASN: 4294967295 }), []],
-  ['without any peer ASN', one({ peerASN: unset }), ['spec.peerASN missingPeerAsn']],
-  ['a peer ASN of 0', one({ peerASN: 0 }), ['spec.peerASN missingPeerAsn']],
-  ['dynamicASN instead', one({ peerASN: unset, dynamicASN: 'external' }), []],
-  ['peerASN and dynamicASN', one({ dynamicASN: 'internal' }), ['spec.dynamicASN contradictingPeerAsn']],
-  ['multihop inside an AS', one({ peerASN: 64500, ebgpMultiHop: true }), ['spec.ebgpMultiHop multihopToInternalPeer']],
-  ['multihop between two', one({ ebgpMultiHop: true }), []],
-  ['neither address nor interface', one({ peerAddress: unset }), ['spec.peerAddress missingPeerAddress']],
-  ['an interface instead', one({ peerAddress: unset, interface: 'eth0' }), []],
-  ['address and interface', one({ interface: 'eth0' }), ['spec.interface contradictingPeerAddress']],
-  ['a name for an address', one({ peerAddress: 'router1' }), ['spec.peerAddress invalidIp']],
-  ['a prefix for an address', one({ peerAddress: '192.0.2.254/24' }), ['spec.peerAddress invalidIp']],
-  ['an IPv6 peer', one({ peerAddress: '2001:db8::1' }), []],
-  ['a broken source address', one({ sourceAddress: '192.0.2.256' }), ['spec.sourceAddress invalidIp']],
-  ['a broken router ID', one({ routerID: '1' }), ['spec.routerID invalidIp']],
-  ['an IPv6 router ID', one({ routerID: '2001:db8::1' }), ['spec.routerID invalidIp']],
-  ['a router ID', one({ routerID: '10.0.0.1' }), []],
-  ['a duration without unit', one({ holdTime: '90' }), ['spec.holdTime invalidDuration']],
-  ['a keepalive that is no duration', one({ keepaliveTime: 'soon' }), ['spec.keepaliveTime invalidDuration']],
-  ['a hold time of 2s', one({ holdTime: '2999ms' }), ['spec.holdTime invalidHoldTime']],
-  ['a hold time of 3s', one({ holdTime: '3s' }), []],
-  ['no hold timer', one({ holdTime: '0s' }), []],
-  ['half a second is no hold timer either', one({ holdTime: '500ms' }), []],
-  ['a hold time a little below zero', one({ holdTime: '-500ms' }), ['spec.holdTime invalidHoldTime']],
-  ['a hold time below zero', one({ holdTime: '-5s' }), ['spec.holdTime invalidHoldTime']],
-  ['a hold time beyond two octets', one({ holdTime: '65536s' }), ['spec.holdTime invalidHoldTime']],
-  ['the longest hold time', one({ holdTime: '65535s' }), []],
-  ['a keepalive whose triple is too short', one({ keepaliveTime: '900ms' }), ['spec.keepaliveTime invalidHoldTime']],
+  ['loadConfig accepts a minimal BGPPeer', one({}), []],
+  ['loadConfig rejects a BGPPeer without myASN', one({ myASN: 0 }), ['spec.myASN missingMyAsn']],
+  ['loadConfig accepts the highest 32-bit ASN', one({ myASN: 4294967295 }), []],
   [
-    'a keepalive longer than the hold time',
+    'loadConfig rejects a BGPPeer without peerASN or dynamicASN',
+    one({ peerASN: unset }),
+    ['spec.peerASN missingPeerAsn'],
+  ],
+  ['loadConfig rejects a peerASN of 0', one({ peerASN: 0 }), ['spec.peerASN missingPeerAsn']],
+  ['loadConfig accepts dynamicASN instead of peerASN', one({ peerASN: unset, dynamicASN: 'external' }), []],
+  [
+    'loadConfig rejects peerASN together with dynamicASN',
+    one({ dynamicASN: 'internal' }),
+    ['spec.dynamicASN contradictingPeerAsn'],
+  ],
+  [
+    'loadConfig rejects ebgpMultiHop for an iBGP peer',
+    one({ peerASN: 64500, ebgpMultiHop: true }),
+    ['spec.ebgpMultiHop multihopToInternalPeer'],
+  ],
+  ['loadConfig accepts ebgpMultiHop for an eBGP peer', one({ ebgpMultiHop: true }), []],
+  [
+    'loadConfig rejects a BGPPeer without peerAddress or interface',
+    one({ peerAddress: unset }),
+    ['spec.peerAddress missingPeerAddress'],
+  ],
+  ['loadConfig accepts interface instead of peerAddress', one({ peerAddress: unset, interface: 'eth0' }), []],
+  [
+    'loadConfig rejects peerAddress together with interface',
+    one({ interface: 'eth0' }),
+    ['spec.interface contradictingPeerAddress'],
+  ],
+  ['loadConfig rejects a hostname as peerAddress', one({ peerAddress: 'router1' }), ['spec.peerAddress invalidIp']],
+  ['loadConfig rejects a CIDR as peerAddress', one({ peerAddress: '192.0.2.254/24' }), ['spec.peerAddress invalidIp']],
+  ['loadConfig accepts an IPv6 peerAddress', one({ peerAddress: '2001:db8::1' }), []],
+  [
+    'loadConfig rejects a malformed sourceAddress',
+    one({ sourceAddress: '192.0.2.256' }),
+    ['spec.sourceAddress invalidIp'],
+  ],
+  ['loadConfig rejects a malformed routerID', one({ routerID: '1' }), ['spec.routerID invalidIp']],
+  ['loadConfig rejects an IPv6 routerID', one({ routerID: '2001:db8::1' }), ['spec.routerID invalidIp']],
+  ['loadConfig accepts an IPv4 routerID', one({ routerID: '10.0.0.1' }), []],
+  ['loadConfig rejects a holdTime without a unit', one({ holdTime: '90' }), ['spec.holdTime invalidDuration']],
+  [
+    'loadConfig rejects a malformed keepaliveTime',
+    one({ keepaliveTime: 'soon' }),
+    ['spec.keepaliveTime invalidDuration'],
+  ],
+  ['loadConfig rejects a holdTime just below 3 s', one({ holdTime: '2999ms' }), ['spec.holdTime invalidHoldTime']],
+  ['loadConfig accepts a holdTime of 3 s', one({ holdTime: '3s' }), []],
+  ['loadConfig accepts a holdTime of 0 s', one({ holdTime: '0s' }), []],
+  ['loadConfig accepts a holdTime of 500 ms, which is truncated to 0 s', one({ holdTime: '500ms' }), []],
+  ['loadConfig rejects a holdTime of -500 ms', one({ holdTime: '-500ms' }), ['spec.holdTime invalidHoldTime']],
+  ['loadConfig rejects a holdTime of -5 s', one({ holdTime: '-5s' }), ['spec.holdTime invalidHoldTime']],
+  ['loadConfig rejects a holdTime above 65535 s', one({ holdTime: '65536s' }), ['spec.holdTime invalidHoldTime']],
+  ['loadConfig accepts a holdTime of 65535 s', one({ holdTime: '65535s' }), []],
+  [
+    'loadConfig rejects a keepaliveTime that implies a hold time below 3 s',
+    one({ keepaliveTime: '900ms' }),
+    ['spec.keepaliveTime invalidHoldTime'],
+  ],
+  [
+    'loadConfig rejects a keepaliveTime above the holdTime',
     one({ holdTime: '9s', keepaliveTime: '10s' }),
     ['spec.keepaliveTime invalidKeepaliveTime'],
   ],
-  ['a keepalive as long as the hold time', one({ holdTime: '9s', keepaliveTime: '9s' }), []],
+  ['loadConfig accepts a keepaliveTime equal to the holdTime', one({ holdTime: '9s', keepaliveTime: '9s' }), []],
   [
-    'a keepalive below zero',
+    'loadConfig rejects a negative keepaliveTime',
     one({ holdTime: '9s', keepaliveTime: '-1s' }),
     ['spec.keepaliveTime invalidKeepaliveTime'],
   ],
-  ['a connect time of 0s', one({ connectTime: '0s' }), ['spec.connectTime invalidConnectTime']],
-  ['a connect time of 1s', one({ connectTime: '1s' }), []],
-  ['a connect time of 65535s', one({ connectTime: '65535s' }), []],
-  ['a connect time of 65536s', one({ connectTime: '65536s' }), ['spec.connectTime invalidConnectTime']],
-  ['a connect time with a rest below a millisecond', one({ connectTime: '1000000001ns' }), []],
-  ['a connect time with a fraction', one({ connectTime: '1500ms' }), ['spec.connectTime invalidConnectTime']],
+  ['loadConfig rejects a connectTime of 0 s', one({ connectTime: '0s' }), ['spec.connectTime invalidConnectTime']],
+  ['loadConfig accepts a connectTime of 1 s', one({ connectTime: '1s' }), []],
+  ['loadConfig accepts a connectTime of 65535 s', one({ connectTime: '65535s' }), []],
   [
-    'both ways of graceful restart, at odds',
+    'loadConfig rejects a connectTime of 65536 s',
+    one({ connectTime: '65536s' }),
+    ['spec.connectTime invalidConnectTime'],
+  ],
+  ['loadConfig accepts a connectTime with a sub-millisecond remainder', one({ connectTime: '1000000001ns' }), []],
+  [
+    'loadConfig rejects a connectTime with fractional seconds',
+    one({ connectTime: '1500ms' }),
+    ['spec.connectTime invalidConnectTime'],
+  ],
+  [
+    'loadConfig rejects enableGracefulRestart that conflicts with gracefulRestart.enabled',
     one({ enableGracefulRestart: false, gracefulRestart: { enabled: true } }),
     ['spec.gracefulRestart.enabled contradictingGracefulRestart'],
   ],
   [
-    'both ways of graceful restart, agreed',
+    'loadConfig accepts enableGracefulRestart that matches gracefulRestart.enabled',
     one({ enableGracefulRestart: true, gracefulRestart: { enabled: true } }),
     [],
   ],
   [
-    'a restart time below a second',
+    'loadConfig rejects a restartTime below 1 s',
     one({ gracefulRestart: { enabled: true, restartTime: '999ms' } }),
     ['spec.gracefulRestart.restartTime invalidRestartTime'],
   ],
-  ['the longest restart time', one({ gracefulRestart: { enabled: true, restartTime: '4095s' } }), []],
+  ['loadConfig accepts a restartTime of 4095 s', one({ gracefulRestart: { enabled: true, restartTime: '4095s' } }), []],
   [
-    'a restart time beyond 12 bits',
+    'loadConfig rejects a restartTime above 4095 s',
     one({ gracefulRestart: { enabled: true, restartTime: '4096s' } }),
     ['spec.gracefulRestart.restartTime invalidRestartTime'],
   ],
   [
-    'password and Secret',
+    'loadConfig rejects password together with passwordSecret',
     [peer('p', { password: 'x', passwordSecret: { name: 'bgp' } }), secret({})],
     ['spec.password contradictingPassword'],
   ],
-  ['a Secret that is missing', withSecret({ name: 'bgp' }), ['transient spec.passwordSecret.name unknownSecret']],
   [
-    'a Secret in another namespace is missing',
+    'loadConfig reports a missing password Secret as transient',
+    withSecret({ name: 'bgp' }),
+    ['transient spec.passwordSecret.name unknownSecret'],
+  ],
+  [
+    'loadConfig treats a password Secret in another namespace as missing',
     withSecret(
       { name: 'bgp', namespace: 'x' },
       { ...secret({}), metadata: { name: 'bgp', namespace: 'x', labels: {}, annotations: {} } },
     ),
     ['transient spec.passwordSecret.name unknownSecret'],
   ],
-  ['a Secret of type basic-auth', withSecret({ name: 'bgp' }, secret({ type: 'kubernetes.io/basic-auth' })), []],
-  ['a Secret of type Opaque', withSecret({ name: 'bgp' }, secret({ type: 'Opaque' })), []],
   [
-    'a Secret of another type',
+    'loadConfig accepts a password Secret of type basic-auth',
+    withSecret({ name: 'bgp' }, secret({ type: 'kubernetes.io/basic-auth' })),
+    [],
+  ],
+  ['loadConfig accepts a password Secret of type Opaque', withSecret({ name: 'bgp' }, secret({ type: 'Opaque' })), []],
+  [
+    'loadConfig rejects a password Secret of another type',
     withSecret({ name: 'bgp' }, secret({ type: 'kubernetes.io/tls' })),
     ['spec.passwordSecret.name invalidSecret'],
   ],
   [
-    'a Secret without the key',
+    'loadConfig rejects a password Secret without the referenced key',
     withSecret({ name: 'bgp', key: 'pw' }, secret({})),
     ['spec.passwordSecret.key invalidSecret'],
   ],
   [
-    'a Secret with data that is no base64',
+    'loadConfig rejects a password Secret with invalid base64',
     withSecret({ name: 'bgp' }, secret({ data: { password: 's3cret!' } })),
     ['spec.passwordSecret.key invalidSecret'],
   ],
   [
-    'a Secret with a list for data',
+    'loadConfig rejects a password Secret whose data is a list',
     withSecret({ name: 'bgp' }, secret({ data: ['x'] })),
     ['spec.passwordSecret.key invalidSecret'],
   ],
-  ['a BFD profile that is missing', one({ bfdProfile: 'fast' }), ['transient spec.bfdProfile unknownBfdProfile']],
-  ['a BFD profile', [peer('p', { bfdProfile: 'fast' }), profile('fast')], []],
   [
-    'a node selector twice',
+    'loadConfig reports a missing BFDProfile as transient',
+    one({ bfdProfile: 'fast' }),
+    ['transient spec.bfdProfile unknownBfdProfile'],
+  ],
+  [
+    'loadConfig accepts a BGPPeer with an existing BFDProfile',
+    [peer('p', { bfdProfile: 'fast' }), profile('fast')],
+    [],
+  ],
+  [
+    'loadConfig rejects a duplicate node selector in a BGPPeer',
     one({ nodeSelectors: [host('n1'), host('n2'), host('n1')] }),
     ['spec.nodeSelectors[2] duplicateEntry'],
   ],
   [
-    'an unknown operator',
+    'loadConfig rejects an unknown selector operator',
     one({ nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Like', values: ['x'] }] }] }),
     ['spec.nodeSelectors[0].matchExpressions[0] invalidSelector'],
   ],
   [
-    'In without values',
+    'loadConfig rejects the operator In without values',
     one({ nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'In' }] }] }),
     ['spec.nodeSelectors[0].matchExpressions[0] invalidSelector'],
   ],
   [
-    'Exists with values',
+    'loadConfig rejects the operator Exists with values',
     one({ nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Exists', values: ['x'] }] }] }),
     ['spec.nodeSelectors[0].matchExpressions[0] invalidSelector'],
   ],
   [
-    'a label value that no label can have',
+    'loadConfig rejects an invalid label value in a selector',
     one({ nodeSelectors: [{ matchLabels: { a: 'x y' } }] }),
     ['spec.nodeSelectors[0].matchLabels.a invalidSelector'],
   ],
   [
-    'a label key that no label can have',
+    'loadConfig rejects an invalid label key in a selector',
     one({ nodeSelectors: [{ matchLabels: { 'a/b/c': 'x' } }] }),
     ['spec.nodeSelectors[0].matchLabels["a/b/c"] invalidSelector'],
   ],
   [
-    'an expression twice',
+    'loadConfig rejects a duplicate match expression',
     one({
       nodeSelectors: [
         {
@@ -175,13 +231,17 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
     ['spec.nodeSelectors[0].matchExpressions[1] duplicateEntry'],
   ],
   [
-    'a value twice',
+    'loadConfig rejects a duplicate value in a match expression',
     one({ nodeSelectors: [host('n1', 'n2', 'n1')] }),
     ['spec.nodeSelectors[0].matchExpressions[0].values[2] duplicateEntry'],
   ],
-  ['disableMP hides nothing', one({ disableMP: true, myASN: 0 }), ['spec.myASN missingMyAsn']],
   [
-    'every mistake is reported',
+    'loadConfig still validates a BGPPeer that sets disableMP',
+    one({ disableMP: true, myASN: 0 }),
+    ['spec.myASN missingMyAsn'],
+  ],
+  [
+    'loadConfig reports every error in a BGPPeer',
     one({ myASN: 0, peerASN: unset, peerAddress: unset, holdTime: '1s', routerID: 'x' }),
     [
       'spec.myASN missingMyAsn',
@@ -203,72 +263,102 @@ for (const [name, objects, expected] of CASES) {
   })
 }
 
-/** Two peers a and b, on nodes n1 and n2. */
+/** Each case has two peers, a and b, in a cluster with the nodes n1 and n2. */
 const PAIRS: readonly (readonly [string, object, object, readonly string[]])[] = [
-  ['one address twice', {}, {}, ['BGPPeer/b spec.peerAddress peersShareAddress']],
+  ['loadConfig rejects two peers with the same address', {}, {}, ['BGPPeer/b spec.peerAddress peersShareAddress']],
   [
-    'one address, written in two ways',
+    'loadConfig rejects two peers with the same address in different notations',
     { peerAddress: '2001:db8::1' },
     { peerAddress: '2001:DB8:0::1' },
     ['BGPPeer/b spec.peerAddress peersShareAddress'],
   ],
-  ['one address with two ports', {}, { peerPort: 1179 }, []],
-  ['one address in two VRFs', {}, { vrf: 'red' }, []],
-  ['one address in one VRF', { vrf: 'red' }, { vrf: 'red' }, ['BGPPeer/b spec.peerAddress peersShareAddress']],
+  ['loadConfig accepts two peers with the same address and different ports', {}, { peerPort: 1179 }, []],
+  ['loadConfig accepts two peers with the same address in different VRFs', {}, { vrf: 'red' }, []],
   [
-    'one interface twice',
+    'loadConfig rejects two peers with the same address in the same VRF',
+    { vrf: 'red' },
+    { vrf: 'red' },
+    ['BGPPeer/b spec.peerAddress peersShareAddress'],
+  ],
+  [
+    'loadConfig rejects two peers on the same interface',
     { peerAddress: unset, interface: 'eth0' },
     { peerAddress: unset, interface: 'eth0' },
     ['BGPPeer/b spec.interface peersShareAddress'],
   ],
-  ['one address from two nodes', { nodeSelectors: [host('n1')] }, { nodeSelectors: [host('n2')] }, []],
   [
-    'one address from nodes that meet',
+    'loadConfig accepts two peers with the same address on different nodes',
+    { nodeSelectors: [host('n1')] },
+    { nodeSelectors: [host('n2')] },
+    [],
+  ],
+  [
+    'loadConfig rejects two peers with the same address on overlapping nodes',
     { nodeSelectors: [host('n1')] },
     {},
     ['BGPPeer/b spec.peerAddress peersShareAddress'],
   ],
-  ['one address with two ports, one profile', { bfdProfile: 'fast' }, { bfdProfile: 'fast', peerPort: 1179 }, []],
-  ['one address with two ports, one of them with BFD', { bfdProfile: 'fast' }, { peerPort: 1179 }, []],
   [
-    'one address with two ports and two profiles',
+    'loadConfig accepts two ports of one peer address with the same BFDProfile',
+    { bfdProfile: 'fast' },
+    { bfdProfile: 'fast', peerPort: 1179 },
+    [],
+  ],
+  [
+    'loadConfig accepts two ports of one peer address when only one uses BFD',
+    { bfdProfile: 'fast' },
+    { peerPort: 1179 },
+    [],
+  ],
+  [
+    'loadConfig rejects two ports of one peer address with different BFDProfiles',
     { bfdProfile: 'fast' },
     { bfdProfile: 'slow', peerPort: 1179 },
     ['BGPPeer/b spec.bfdProfile conflictingBfdProfiles'],
   ],
   [
-    'one port and two profiles: that is said once',
+    'loadConfig reports only the address conflict for identical peers with different BFDProfiles',
     { bfdProfile: 'fast' },
     { bfdProfile: 'slow' },
     ['BGPPeer/b spec.peerAddress peersShareAddress'],
   ],
   [
-    'one interface with two ports and two profiles',
+    'loadConfig rejects two ports on one interface with different BFDProfiles',
     { bfdProfile: 'fast', peerAddress: unset, interface: 'eth0' },
     { bfdProfile: 'slow', peerAddress: unset, interface: 'eth0', peerPort: 1179 },
     ['BGPPeer/b spec.bfdProfile conflictingBfdProfiles'],
   ],
-  ['two profiles in two VRFs', { bfdProfile: 'fast' }, { bfdProfile: 'slow', peerPort: 1179, vrf: 'red' }, []],
   [
-    'two profiles from two addresses of ours',
+    'loadConfig accepts different BFDProfiles in different VRFs',
+    { bfdProfile: 'fast' },
+    { bfdProfile: 'slow', peerPort: 1179, vrf: 'red' },
+    [],
+  ],
+  [
+    'loadConfig accepts different BFDProfiles for different source addresses',
     { bfdProfile: 'fast' },
     { bfdProfile: 'slow', peerPort: 1179, sourceAddress: '192.0.2.9' },
     [],
   ],
   [
-    'two profiles over one hop and over several',
+    'loadConfig accepts different BFDProfiles for a single-hop and a multihop peer',
     { bfdProfile: 'fast' },
     { bfdProfile: 'slow', peerPort: 1179, ebgpMultiHop: true },
     [],
   ],
   [
-    'two profiles from two nodes',
+    'loadConfig accepts different BFDProfiles on different nodes',
     { bfdProfile: 'fast', nodeSelectors: [host('n1')] },
     { bfdProfile: 'slow', peerPort: 1179, nodeSelectors: [host('n2')] },
     [],
   ],
-  ['two ASNs of ours on one node', { myASN: 1 }, { myASN: 2, peerAddress: '192.0.2.1' }, []],
-  ['two router IDs on one node', { routerID: '10.0.0.1' }, { routerID: '10.0.0.2', peerAddress: '192.0.2.1' }, []],
+  ['loadConfig accepts two local ASNs on one node', { myASN: 1 }, { myASN: 2, peerAddress: '192.0.2.1' }, []],
+  [
+    'loadConfig accepts two router IDs on one node',
+    { routerID: '10.0.0.1' },
+    { routerID: '10.0.0.2', peerAddress: '192.0.2.1' },
+    [],
+  ],
 ]
 for (const [name, a, b, expected] of PAIRS) {
   test(name, () => {
@@ -277,38 +367,38 @@ for (const [name, a, b, expected] of PAIRS) {
   })
 }
 
-test('two peers at one place are both named, and so are place and node', () => {
+test('loadConfig names both peers, the endpoint and the node in a peer conflict', () => {
   const { problems } = load(node('n1'), peer('a'), peer('b'))
   const expected = 'BGPPeer b leads to 192.0.2.254 port 179 from node n1, and so does BGPPeer a; '
   assert.ok(problems[0]?.message.startsWith(expected), problems[0]?.message)
 })
 
-test('while no node is known, peers are taken to share one', () => {
+test('loadConfig assumes that peers share a node while no Node is known', () => {
   assert.deepEqual(
     load(peer('a', { nodeSelectors: [host('n1')] }), peer('b', { nodeSelectors: [host('n2')] })).problems.length,
     1,
   )
 })
 
-/** Timers in milliseconds: hold, keepalive. */
+/** Each case expects the hold time and the keepalive time in milliseconds. */
 const TIMERS: readonly (readonly [string, object, number | null, number | null])[] = [
   ['unset', {}, null, null],
-  ['keepalive follows from hold', { holdTime: '90s' }, 90_000, 30_000],
-  ['hold follows from keepalive', { keepaliveTime: '10s' }, 30_000, 10_000],
-  ['both as given', { holdTime: '1m30s', keepaliveTime: '5s' }, 90_000, 5000],
-  ['hold is cut to whole seconds', { holdTime: '3900ms', keepaliveTime: '1s' }, 3000, 1000],
-  ['hold switched off', { holdTime: '0s' }, 0, 0],
-  ['hold cut to nothing: no keepalives either', { holdTime: '500ms' }, 0, 0],
-  ['hold from keepalive cut to nothing: no keepalives either', { keepaliveTime: '100ms' }, 0, 0],
+  ['the keepalive time is derived from the hold time', { holdTime: '90s' }, 90_000, 30_000],
+  ['the hold time is derived from the keepalive time', { keepaliveTime: '10s' }, 30_000, 10_000],
+  ['explicit values are kept', { holdTime: '1m30s', keepaliveTime: '5s' }, 90_000, 5000],
+  ['the hold time is truncated to whole seconds', { holdTime: '3900ms', keepaliveTime: '1s' }, 3000, 1000],
+  ['a hold time of 0 s disables both timers', { holdTime: '0s' }, 0, 0],
+  ['a hold time that is truncated to 0 s disables keepalives', { holdTime: '500ms' }, 0, 0],
+  ['a derived hold time that is truncated to 0 s disables keepalives', { keepaliveTime: '100ms' }, 0, 0],
 ]
 for (const [name, spec, holdMs, keepaliveMs] of TIMERS) {
-  test(`timers: ${name}`, () => {
+  test(`loadConfig parses BGP timers: ${name}`, () => {
     const loaded = load(peer('p', spec)).model?.peers[0]
     assert.deepEqual([loaded?.holdMs, loaded?.keepaliveMs], [holdMs, keepaliveMs])
   })
 }
 
-test('v1beta1 without timers keeps them unset, and port 0 is the usual one', () => {
+test('loadConfig leaves the timers of a v1beta1 BGPPeer unset and maps port 0 to 179', () => {
   const spec = { myASN: 1, peerASN: 2, peerAddress: '192.0.2.1', peerPort: 0, nodeSelectors: [{ matchLabels: {} }] }
   const old = { ...metallb('BGPPeer', 'p', spec), apiVersion: 'metallb.io/v1beta1' }
   const loaded = load(node('n1'), old).model?.peers[0]
@@ -316,31 +406,46 @@ test('v1beta1 without timers keeps them unset, and port 0 is the usual one', () 
   assert.deepEqual(loaded?.nodes, new Set(['n1']))
 })
 
-/** The sources of the password. */
+/** Each case provides the password in a different way. */
 const PASSWORDS: readonly (readonly [string, object, object, string | null])[] = [
   ['none', {}, {}, null],
-  ['in the peer', { password: 'open' }, {}, 'open'],
-  ['in the Secret', { passwordSecret: { name: 'bgp' } }, {}, 's3cret'],
-  ['under another key', { passwordSecret: { name: 'bgp', key: 'k' } }, { data: { k: base64('other') } }, 'other'],
+  ['from spec.password', { password: 'open' }, {}, 'open'],
+  ['from a Secret', { passwordSecret: { name: 'bgp' } }, {}, 's3cret'],
   [
-    'in base64 with line breaks, as a YAML block gives it',
+    'from a custom Secret key',
+    { passwordSecret: { name: 'bgp', key: 'k' } },
+    { data: { k: base64('other') } },
+    'other',
+  ],
+  [
+    'from base64 with line breaks, as in a YAML block',
     { passwordSecret: { name: 'bgp' } },
     { data: { password: 'czNj\ncmV0\n' } },
     's3cret',
   ],
-  ['as stringData, which wins', { passwordSecret: { name: 'bgp' } }, { stringData: { password: 'plain' } }, 'plain'],
-  // What FRR reads from `neighbor 192.0.2.1 password …`, which MetalLB writes for it.
-  ['that `echo` wrote', { passwordSecret: { name: 'bgp' } }, { data: { password: base64('hunter2\n') } }, 'hunter2'],
-  ['of an editor for Windows', { passwordSecret: { name: 'bgp' } }, { stringData: { password: 'a\r\n' } }, 'a'],
-  ['of a YAML block in the peer', { password: ' open\n\n' }, {}, 'open'],
-  ['that is an empty line', { passwordSecret: { name: 'bgp' } }, { data: { password: base64('\n') } }, null],
+  [
+    'from stringData, which overrides data',
+    { passwordSecret: { name: 'bgp' } },
+    { stringData: { password: 'plain' } },
+    'plain',
+  ],
+  // These match what FRR reads from the line `neighbor 192.0.2.1 password …` that MetalLB generates.
+  [
+    'without the trailing newline from `echo`',
+    { passwordSecret: { name: 'bgp' } },
+    { data: { password: base64('hunter2\n') } },
+    'hunter2',
+  ],
+  ['without a trailing CRLF', { passwordSecret: { name: 'bgp' } }, { stringData: { password: 'a\r\n' } }, 'a'],
+  ['without the whitespace of a YAML block in spec.password', { password: ' open\n\n' }, {}, 'open'],
+  ['as unset if it is an empty line', { passwordSecret: { name: 'bgp' } }, { data: { password: base64('\n') } }, null],
 ]
 for (const [name, spec, sections, expected] of PASSWORDS) {
-  test(`password ${name}`, () =>
+  test(`loadConfig reads the BGP password: ${name}`, () =>
     assert.equal(load(peer('p', spec), secret(sections)).model?.peers[0]?.password, expected))
 }
 
-/** 80 bytes, and 81 bytes in 41 characters. */
+/** A password of 80 bytes, and one of 81 bytes in 41 characters. */
 const [LONGEST, LONGER] = ['p'.repeat(80), `${'ü'.repeat(40)}p`]
 const LENGTHS: readonly (readonly [string, object, object, readonly string[]])[] = [
   ['80 bytes', { password: LONGEST }, {}, []],
@@ -353,7 +458,7 @@ const LENGTHS: readonly (readonly [string, object, object, readonly string[]])[]
   ],
 ]
 for (const [name, spec, sections, expected] of LENGTHS) {
-  test(`a password of ${name}: ${expected.length === 0 ? 'no problem' : 'a warning'}`, () => {
+  test(`loadConfig reports ${expected.length === 0 ? 'no problem' : 'a warning'} for a BGP password of ${name}`, () => {
     const { problems } = load(peer('p', spec), secret(sections))
     assert.deepEqual(problems.map(summarize), expected)
     assert.doesNotMatch(JSON.stringify(problems), /üü/)
@@ -361,18 +466,18 @@ for (const [name, spec, sections, expected] of LENGTHS) {
 }
 
 const LISTENING: readonly (readonly [string, { listens?: boolean }, readonly string[]])[] = [
-  ['nobody can dial us', { listens: false }, ['warning BGPPeer/p spec.passive notListening']],
-  ['routers can dial us', { listens: true }, []],
-  ['that is not known', {}, []],
+  ['speakers do not listen', { listens: false }, ['warning BGPPeer/p spec.passive notListening']],
+  ['speakers listen', { listens: true }, []],
+  ['it is unknown whether speakers listen', {}, []],
 ]
 for (const [name, scope, expected] of LISTENING) {
-  test(`a passive peer where ${name}: ${expected.length === 0 ? 'no problem' : 'a warning'}`, () => {
+  test(`loadConfig reports ${expected.length === 0 ? 'no problem' : 'a warning'} for a passive peer when ${name}`, () => {
     const { problems } = draftModel([peer('p', { passive: true })], { namespace: NAMESPACE, ...scope })
     assert.deepEqual(problems.map(summarize), expected)
   })
 }
 
-test('no message repeats what a Secret holds', () => {
+test('loadConfig never includes Secret values in a message', () => {
   const data = { password: 'topsecret!', other: 'hidden' }
   const { problems } = load(
     ...withSecret({ name: 'bgp' }, secret({ data })),
@@ -384,61 +489,61 @@ test('no message repeats what a Secret holds', () => {
 
 const restartOf = (spec: object) => load(peer('p', spec)).model?.peers[0]?.gracefulRestart
 
-test('graceful restart takes 120s unless told otherwise, and is off by default', () => {
+test('loadConfig disables graceful restart by default and defaults restartTime to 120 s', () => {
   assert.equal(restartOf({}), null)
   assert.equal(restartOf({ gracefulRestart: { enabled: false, restartTime: '10s' } }), null)
   assert.deepEqual(restartOf({ enableGracefulRestart: true }), { restartMs: 120_000 })
   assert.deepEqual(restartOf({ gracefulRestart: { enabled: true, restartTime: '1m' } }), { restartMs: 60_000 })
 })
 
-/** Community objects. */
+/** Cases for Community objects. */
 const COMMUNITIES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
   [
-    'standard and large ones',
+    'accepts standard and large communities',
     [community('c', { name: 'a', value: '65535:65535' }, { name: 'b', value: 'large:4294967295:0:1' })],
     [],
   ],
   [
-    'a name twice in one object',
+    'rejects a duplicate community name in one object',
     [community('c', { name: 'a', value: '1:1' }, { name: 'a', value: '1:2' })],
     ['Community/c spec.communities[1].name duplicateCommunity'],
   ],
   [
-    'a name in two objects',
+    'rejects the same community name in two objects',
     [community('d', { name: 'a', value: '1:1' }), community('c', { name: 'a', value: '1:1' })],
     ['Community/d spec.communities[0].name duplicateCommunity'],
   ],
   [
-    'a number above 16 bits',
+    'rejects a standard community field above 16 bits',
     [community('c', { name: 'a', value: '65536:1' })],
     ['Community/c spec.communities[0].value invalidCommunity'],
   ],
   [
-    'a large number above 32 bits',
+    'rejects a large community field above 32 bits',
     [community('c', { name: 'a', value: 'large:4294967296:0:1' })],
     ['Community/c spec.communities[0].value invalidCommunity'],
   ],
   [
-    'a marker other than large',
+    'rejects a community prefix other than "large"',
     [community('c', { name: 'a', value: 'huge:1:1:1' })],
     ['Community/c spec.communities[0].value invalidCommunity'],
   ],
   [
-    'one field',
+    'rejects a community with one field',
     [community('c', { name: 'a', value: '1' })],
     ['Community/c spec.communities[0].value invalidCommunity'],
   ],
   [
-    'three fields',
+    'rejects a community with three fields',
     [community('c', { name: 'a', value: '1:2:3' })],
     ['Community/c spec.communities[0].value invalidCommunity'],
   ],
   [
-    'five fields',
+    'rejects a community with five fields',
     [community('c', { name: 'a', value: 'large:1:2:3:4' })],
     ['Community/c spec.communities[0].value invalidCommunity'],
   ],
 ]
 for (const [name, objects, expected] of COMMUNITIES) {
-  test(`communities: ${name}`, () => assert.deepEqual(load(...objects).problems.map(summarize), expected))
+  test(`loadConfig ${name}`, () => assert.deepEqual(load(...objects).problems.map(summarize), expected))
 }

@@ -10,82 +10,94 @@ const lan = ['192.0.2.0/28']
 const selector = (key: string, ...values: string[]) => ({ matchExpressions: [{ key, operator: 'In', values }] })
 const allocated = (serviceAllocation: object) => [pool('a', lan, { serviceAllocation })]
 
-/** The loaded objects, and the expected problems. */
+/** Each case has the objects to load and the expected problems. */
 const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  ['a prefix is fine', [pool('a', lan)], []],
-  ['a range with blanks around its ends is fine', [pool('a', ['192.0.2.1 - 192.0.2.9'])], []],
-  ['both families in one pool are fine', [pool('a', ['192.0.2.0/28', '2001:db8::/64'])], []],
-  ['a range of one address is fine', [pool('a', ['192.0.2.1-192.0.2.1'])], []],
-  ['no addresses', [pool('a', [])], ['IPAddressPool/a spec.addresses noAddresses']],
-  ['a bare address', [pool('a', ['192.0.2.1'])], ['IPAddressPool/a spec.addresses[0] invalidAddress']],
+  ['loadConfig accepts a pool with a CIDR', [pool('a', lan)], []],
+  ['loadConfig accepts an address range with spaces around the dash', [pool('a', ['192.0.2.1 - 192.0.2.9'])], []],
+  ['loadConfig accepts a pool with both IP families', [pool('a', ['192.0.2.0/28', '2001:db8::/64'])], []],
+  ['loadConfig accepts a range of one address', [pool('a', ['192.0.2.1-192.0.2.1'])], []],
+  ['loadConfig rejects a pool without addresses', [pool('a', [])], ['IPAddressPool/a spec.addresses noAddresses']],
   [
-    'a prefix longer than an address',
+    'loadConfig rejects a pool address without a prefix length',
+    [pool('a', ['192.0.2.1'])],
+    ['IPAddressPool/a spec.addresses[0] invalidAddress'],
+  ],
+  [
+    'loadConfig rejects an IPv4 prefix length above 32',
     [pool('a', ['192.0.2.0/33'])],
     ['IPAddressPool/a spec.addresses[0] invalidAddress'],
   ],
   [
-    'a range with a broken end',
+    'loadConfig rejects a range with a malformed end',
     [pool('a', [...lan, '192.0.2.32-192.0.2.x'])],
     ['IPAddressPool/a spec.addresses[1] invalidAddress'],
   ],
-  ['a range backwards', [pool('a', ['192.0.2.9-192.0.2.1'])], ['IPAddressPool/a spec.addresses[0] reversedRange']],
   [
-    'a range from IPv4 to IPv6',
+    'loadConfig rejects a reversed range',
+    [pool('a', ['192.0.2.9-192.0.2.1'])],
+    ['IPAddressPool/a spec.addresses[0] reversedRange'],
+  ],
+  [
+    'loadConfig rejects a range from IPv4 to IPv6',
     [pool('a', ['192.0.2.1-2001:db8::1'])],
     ['IPAddressPool/a spec.addresses[0] mixedRange'],
   ],
   [
-    'every bad entry is named',
+    'loadConfig reports every invalid address entry',
     [pool('a', ['x', '192.0.2.0/28', 'y'])],
     ['IPAddressPool/a spec.addresses[0] invalidAddress', 'IPAddressPool/a spec.addresses[2] invalidAddress'],
   ],
   [
-    'neighbours do not overlap',
+    'loadConfig accepts adjacent ranges',
     [pool('a', ['192.0.2.0/28', '192.0.2.16/28']), pool('b', ['192.0.2.32-192.0.2.40'])],
     [],
   ],
   [
-    'an overlap inside one pool',
+    'loadConfig rejects an overlap within one pool',
     [pool('a', ['192.0.2.0/28', '192.0.2.15-192.0.2.20'])],
     ['IPAddressPool/a spec.addresses[1] poolOverlap'],
   ],
   [
-    'an overlap of two pools blames the later name',
+    'loadConfig reports an overlap of two pools on the later pool by name',
     [pool('b', ['192.0.2.0/24']), pool('a', ['192.0.2.9/32'])],
     ['IPAddressPool/b spec.addresses[0] poolOverlap'],
   ],
   [
-    'the place of an overlap counts broken entries',
+    'loadConfig counts invalid entries in the field index of an overlap',
     [pool('a', ['x', '192.0.2.0/28', '192.0.2.0/30'])],
     ['IPAddressPool/a spec.addresses[0] invalidAddress', 'IPAddressPool/a spec.addresses[2] poolOverlap'],
   ],
   [
-    'two overlaps with one wide entry',
+    'loadConfig reports two overlaps with one wide entry',
     [pool('a', ['192.0.2.0/24']), pool('b', ['192.0.2.1/32', '192.0.3.0/24', '192.0.2.9/32'])],
     ['IPAddressPool/b spec.addresses[0] poolOverlap', 'IPAddressPool/b spec.addresses[2] poolOverlap'],
   ],
   [
-    'IPv6 entries overlap too',
+    'loadConfig rejects overlapping IPv6 entries',
     [pool('a', ['2001:db8::/64']), pool('b', ['2001:db8::ffff/128'])],
     ['IPAddressPool/b spec.addresses[0] poolOverlap'],
   ],
-  ['equal numbers of two families do not overlap', [pool('a', ['0.0.0.1/32', '::1/128'])], []],
+  ['loadConfig accepts numerically equal IPv4 and IPv6 addresses', [pool('a', ['0.0.0.1/32', '::1/128'])], []],
   [
-    'a namespace twice',
+    'loadConfig rejects a duplicate namespace in serviceAllocation',
     allocated({ namespaces: ['x', 'y', 'x'] }),
     ['IPAddressPool/a spec.serviceAllocation.namespaces[2] duplicateEntry'],
   ],
   [
-    'a service selector twice, values in another order',
+    'loadConfig rejects a duplicate service selector with reordered values',
     allocated({ serviceSelectors: [selector('a', 'x', 'y'), selector('a', 'y', 'x')] }),
     ['IPAddressPool/a spec.serviceAllocation.serviceSelectors[1] duplicateEntry'],
   ],
   [
-    'a namespace selector twice',
+    'loadConfig rejects a duplicate namespace selector',
     allocated({ namespaceSelectors: [{ matchLabels: { a: '1', b: '2' } }, { matchLabels: { b: '2', a: '1' } }] }),
     ['IPAddressPool/a spec.serviceAllocation.namespaceSelectors[1] duplicateEntry'],
   ],
-  ['selectors that differ are fine', allocated({ serviceSelectors: [selector('a', 'x'), selector('a', 'y')] }), []],
+  [
+    'loadConfig accepts different service selectors in serviceAllocation',
+    allocated({ serviceSelectors: [selector('a', 'x'), selector('a', 'y')] }),
+    [],
+  ],
 ]
 for (const [name, objects, expected] of CASES) {
   test(name, () => {
@@ -95,7 +107,7 @@ for (const [name, objects, expected] of CASES) {
   })
 }
 
-test('an overlap names both sides, and every one of several', () => {
+test('loadConfig names all overlapping entries in a poolOverlap message', () => {
   const { problems } = load(pool('a', ['192.0.2.0/28', '192.0.2.128/28']), pool('b', ['192.0.2.0/24']))
   assert.equal(
     problems[0]?.message,
@@ -104,7 +116,7 @@ test('an overlap names both sides, and every one of several', () => {
   )
 })
 
-test('a prefix with host bits is taken without them, and a warning says what it is', () => {
+test('loadConfig masks the host bits of a CIDR and warns with the resulting range', () => {
   const { model, problems } = load(pool('a', ['192.0.2.192/28', '192.0.2.72/29', '192.0.2.10/30', '2001:db8::1/127']))
   assert.deepEqual(
     problems.map(({ severity, code, field, message }) => [severity, code, field, message]),
@@ -126,7 +138,7 @@ test('a prefix with host bits is taken without them, and a warning says what it 
   assert.equal(model?.pools.length, 1)
 })
 
-test('blocks keep the order of the spec, with host bits dropped', () => {
+test('loadConfig keeps address blocks in spec order and masks host bits', () => {
   const { model } = load(pool('a', ['198.51.100.10/24', '192.0.2.1-192.0.2.4']))
   assert.deepEqual(
     model?.pools[0]?.blocks.map(({ range: { family, first, last } }) =>
@@ -139,35 +151,40 @@ test('blocks keep the order of the spec, with host bits dropped', () => {
   )
 })
 
-test('a range of many prefixes takes no longer than others: whoever reaches the webhooks may send thousands', () => {
+test('loadConfig handles thousands of ranges that span many prefixes quickly, because any webhook client can send them', () => {
   const before = process.cpuUsage()
   load(pool('a', Array<string>(2000).fill('::1-ffff:ffff:ffff:ffff:ffff:ffff:ffff:fffe')))
   const { user, system } = process.cpuUsage(before)
   assert.ok(user + system < 1_000_000, `${user + system} µs`)
 })
 
-/** The result of serviceAllocation with the namespaces web (team=a), db (team=b) and bare. */
+/** Each case resolves a serviceAllocation against the namespaces web (team=a), db (team=b) and bare. */
 const ALLOCATIONS: readonly (readonly [string, object, readonly string[], readonly object[]])[] = [
-  ['names only', { namespaces: ['web'] }, ['web'], []],
-  ['a name need not exist', { namespaces: ['ghost'] }, ['ghost'], []],
+  ['namespace names only', { namespaces: ['web'] }, ['web'], []],
+  ['a named namespace need not exist', { namespaces: ['ghost'] }, ['ghost'], []],
   [
-    'names and selectors are united',
+    'names and selectors form a union',
     { namespaces: ['bare'], namespaceSelectors: [{ matchLabels: { team: 'b' } }] },
     ['bare', 'db'],
     [],
   ],
-  ['an empty selector is every namespace', { namespaceSelectors: [{}] }, ['bare', 'db', 'web'], []],
-  ['selectors that match nothing leave nobody', { namespaceSelectors: [{ matchLabels: { team: 'c' } }] }, [], []],
-  ['no condition at all is everybody', { priority: 7 }, [], [EVERYTHING]],
+  ['an empty selector matches every namespace', { namespaceSelectors: [{}] }, ['bare', 'db', 'web'], []],
   [
-    'service selectors stay',
+    'selectors that match nothing select no namespace',
+    { namespaceSelectors: [{ matchLabels: { team: 'c' } }] },
+    [],
+    [],
+  ],
+  ['no conditions select every Service', { priority: 7 }, [], [EVERYTHING]],
+  [
+    'service selectors are preserved',
     { serviceSelectors: [{ matchLabels: { a: 'b' } }] },
     [],
     [{ requirements: [{ key: 'a', operator: 'In', values: ['b'] }] }],
   ],
 ]
 for (const [name, serviceAllocation, namespaces, serviceSelectors] of ALLOCATIONS) {
-  test(`serviceAllocation: ${name}`, () => {
+  test(`loadConfig resolves serviceAllocation: ${name}`, () => {
     const there = [namespace('web', { team: 'a' }), namespace('db', { team: 'b' }), namespace('bare')]
     const allocation = load(...allocated(serviceAllocation), ...there).model?.pools[0]?.allocation
     assert.deepEqual([...(allocation?.namespaces ?? [])].toSorted(), namespaces)
@@ -175,12 +192,12 @@ for (const [name, serviceAllocation, namespaces, serviceSelectors] of ALLOCATION
   })
 }
 
-test('defaults of a pool: handed out automatically, no address avoided, pinned to nobody', () => {
+test('loadConfig defaults a pool to autoAssign on, avoidBuggyIPs off and no serviceAllocation', () => {
   const loaded = load(pool('a', lan)).model?.pools[0]
   assert.deepEqual([loaded?.autoAssign, loaded?.avoidBuggyIps, loaded?.allocation], [true, false, null])
 })
 
-test('100,000 entries are compared in time, alike or not', () => {
+test('loadConfig checks 100,000 identical or disjoint pool entries for overlaps within 10 s', () => {
   const alike = Array.from({ length: 100_000 }, () => '192.0.2.0/24')
   const apart = Array.from({ length: 100_000 }, (_, i) => `${(i >> 16) & 255}.${(i >> 8) & 255}.${i & 255}.0/24`)
   const started = performance.now()

@@ -27,14 +27,14 @@ const elsewhere = { namespace: 'default' }
 const extras = (data: unknown, meta: object = {}) => core('ConfigMap', 'bgpextras', { data }, meta)
 
 const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  ['nothing at all is a configuration', [], []],
+  ['loadConfig accepts an empty configuration', [], []],
   [
-    'a pool in another namespace',
+    'loadConfig rejects a pool in another namespace',
     [metallb('IPAddressPool', 'a', { addresses: [] }, elsewhere)],
     ['IPAddressPool/a metadata.namespace wrongNamespace'],
   ],
   [
-    'every kind of ours in another namespace',
+    'loadConfig rejects every metallb.io configuration kind in another namespace',
     ['BGPPeer', 'BFDProfile', 'Community', 'BGPAdvertisement', 'L2Advertisement'].map((kind) =>
       metallb(kind, 'a', {}, elsewhere),
     ),
@@ -47,12 +47,12 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
     ],
   ],
   [
-    'our own results are no configuration',
+    'loadConfig ignores metallb.io status objects',
     [metallb('ServiceL2Status', 'l2-x', {}, elsewhere), metallb('ConfigurationState', 'controller', {})],
     [],
   ],
   [
-    'other groups and kinds are not ours',
+    'loadConfig ignores other API groups and kinds',
     [
       { ...pool('a', []), apiVersion: 'example.com/v1' },
       core('Pod', 'p'),
@@ -61,12 +61,12 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
     [],
   ],
   ['bgpextras', [extras({ extras: 'ip forwarding' })], ['ConfigMap/bgpextras data.extras bgpExtrasUnsupported']],
-  ['bgpextras that are empty', [extras({ extras: '' })], []],
-  ['bgpextras without data', [extras(undefined)], []],
-  ['bgpextras of somebody else', [extras({ extras: 'x' }, elsewhere)], []],
-  ['another ConfigMap', [core('ConfigMap', 'metallb-excludel2', { data: { extras: 'x' } })], []],
+  ['loadConfig accepts an empty bgpextras ConfigMap', [extras({ extras: '' })], []],
+  ['loadConfig accepts a bgpextras ConfigMap without data', [extras(undefined)], []],
+  ['loadConfig ignores a bgpextras ConfigMap in another namespace', [extras({ extras: 'x' }, elsewhere)], []],
+  ['loadConfig ignores other ConfigMaps', [core('ConfigMap', 'metallb-excludel2', { data: { extras: 'x' } })], []],
   [
-    'specs may be missing where they may',
+    'loadConfig accepts a missing spec where it is optional',
     ['BFDProfile', 'Community', 'BGPAdvertisement', 'L2Advertisement'].map((kind) => {
       const { spec: _, ...object } = metallb(kind, 'a', {})
       return object
@@ -82,7 +82,7 @@ for (const [name, objects, expected] of CASES) {
   })
 }
 
-test('mistakes in several objects are all reported, by object', () => {
+test('loadConfig reports errors in several objects, sorted by object', () => {
   const { problems } = load(
     pool('b', ['x']),
     peer('p', { myASN: 0 }),
@@ -97,18 +97,18 @@ test('mistakes in several objects are all reported, by object', () => {
   ])
 })
 
-test('a warning alone keeps nothing back', () => {
+test('loadConfig returns a usable model when there are only warnings', () => {
   const { model, problems } = load(l2('a', { ipAddressPools: ['ghost'] }))
   assert.equal(problems.length, 1)
   assert.ok(model)
 })
 
-test('a broken pool is known by name all the same: no second problem', () => {
+test('loadConfig does not report a reference to an invalid pool as unknown', () => {
   const { problems } = load(pool('a', ['x']), l2('l', { ipAddressPools: ['a'] }))
   assert.deepEqual(problems.map(summarize), ['IPAddressPool/a spec.addresses[0] invalidAddress'])
 })
 
-/** A configuration with every kind of object, and one with a mistake of nearly every kind. */
+/** A valid configuration with every kind of object. BROKEN adds nearly every kind of error to it. */
 const VALID: readonly KubeObject[] = [
   node('n2', { zone: 'b' }),
   node('n1', { zone: 'a' }),
@@ -144,7 +144,7 @@ for (const [name, objects] of [
   ['valid', VALID],
   ['broken', BROKEN],
 ] as const) {
-  test(`the order of the objects of a ${name} configuration changes nothing`, () => {
+  test(`loadConfig returns the same result for any object order of a ${name} configuration`, () => {
     const expected = load(...objects)
     assert.equal(expected.model === null, name === 'broken')
     check(
@@ -158,7 +158,7 @@ for (const [name, objects] of [
   })
 }
 
-test('core objects of any content are read or refused, and never throw', () => {
+test('property: parsing core objects with arbitrary content never throws', () => {
   const section = jsonValue({ maxDepth: 4 })
   const sections = record({
     spec: section,
@@ -179,7 +179,7 @@ test('core objects of any content are read or refused, and never throw', () => {
   )
 })
 
-test('100 nodes, 20 advertisements of each sort and 20 peers load in milliseconds', () => {
+test('loadConfig loads 100 nodes, 20 advertisements of each kind and 20 peers within 20 ms', () => {
   const objects = [pool('a', ['10.0.0.0/16']), ...Array.from({ length: 100 }, (_, i) => node(`n${i}`))]
   for (let i = 0; i < 20; i++) objects.push(bgp(`b${i}`), l2(`l${i}`), peer(`p${i}`, { peerAddress: `192.0.2.${i}` }))
   let bestMs = Number.POSITIVE_INFINITY
@@ -191,7 +191,7 @@ test('100 nodes, 20 advertisements of each sort and 20 peers load in millisecond
   assert.ok(bestMs < 20, `${bestMs} ms`)
 })
 
-test('a draft has what can be read beside an error, and advertisements that are for no pool', () => {
+test('loadConfig returns the parsable objects despite an error, including advertisements without pools', () => {
   const objects = [pool('good', ['192.0.2.0/24']), pool('bad', []), l2('all'), l2('none', { ipAddressPools: ['x'] })]
   const { model, l2: attached, problems } = draftModel(objects, { namespace: NAMESPACE })
   assert.deepEqual(problems.map(({ code }) => code).toSorted(), ['noAddresses', 'unknownPool'])

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads custom resources into one model, and reports all problems.
+ * Loads MetalLB's custom resources into one configuration model, and reports all problems.
  *
- * First each object is read by itself (parse-*.ts), with its selectors for nodes, namespaces and pools resolved. Then
- * the objects are compared with each other. What cannot be read is left out of the comparisons, so that each mistake is
- * reported once. A conflict is reported at the later object by name. The rules are MetalLB's, without those that only
- * protect FRR: there is one engine, and it supports several ASNs and router IDs on a node.
+ * Each object is first parsed on its own (parse-*.ts), which resolves its node, namespace and pool selectors. The
+ * objects are then validated against each other. Anything that cannot be parsed is omitted from those checks, so that
+ * each mistake is reported once. A conflict is reported on the later object by name. The rules are MetalLB's, except
+ * for those that only protect FRR: there is a single BGP engine, and it supports several ASNs and router IDs per node.
  */
 
 import type { KubeObject } from '../lib/object.ts'
@@ -38,22 +38,29 @@ import { Report, type Reporter } from './report.ts'
 import { reportAggregation, reportRouteConflicts } from './route-conflicts.ts'
 import { list, quote } from './wording.ts'
 
-/** A configuration as far as it can be read. compose.ts decides what is used if it has errors. */
+/**
+ * A configuration as far as it could be parsed, with its problems. compose.ts decides what takes effect if it has
+ * errors.
+ */
 export type DraftModel = Readonly<{
-  /** Objects with errors are left out, or included as far as they can be read. */
+  /** The parsed configuration. Objects with errors are omitted, or included as far as they could be parsed. */
   model: Model
-  /** Sorted by name, including those that apply to no pool. */
+  /** All advertisements sorted by name, including those that apply to no pool. */
   l2: readonly AttachedAdvertisement<L2Advertisement>[]
   bgp: readonly AttachedAdvertisement<BgpAdvertisement>[]
   problems: readonly Problem[]
 }>
 
-/** MetalLB's own namespace, and whether routers can dial the speakers; absent: unknown. */
+/**
+ * Options for loading a configuration: MetalLB's namespace, and whether speakers accept incoming BGP connections
+ * (`listens`, absent if unknown).
+ */
 export type Scope = Readonly<{ namespace: string; listens?: boolean; admission?: Admission }>
 
 /**
- * `objects` may have any kinds, each object once. Those of metallb.io are valid by their schema. The order of objects
- * does not matter. Problems are sorted by object.
+ * Parses and validates Kubernetes objects into a configuration model. `objects` may be of any kind and in any order,
+ * but each object must occur once, and metallb.io objects must be valid against their schema. Problems are sorted by
+ * object.
  */
 export function draftModel(objects: Iterable<KubeObject>, { namespace, listens = true, admission }: Scope): DraftModel {
   const report = new Report(namespace)
@@ -102,7 +109,10 @@ export function draftModel(objects: Iterable<KubeObject>, { namespace, listens =
   return { model, l2, bgp, problems: report.problems() }
 }
 
-/** The most common reason why nothing is announced without any error. It is reported at the first Node. */
+/**
+ * Warns on the first Node if all Nodes have the exclude label, which is the most common reason why nothing is announced
+ * although there is no error.
+ */
 function reportExcludeLabels(nodes: ReadonlyMap<string, Node>, report: Report): void {
   const [name] = [...nodes.keys()].toSorted()
   if (name === undefined || !nodes.values().every(({ excluded }) => excluded)) return
@@ -119,7 +129,10 @@ function reportExcludeLabels(nodes: ReadonlyMap<string, Node>, report: Report): 
   }
 }
 
-/** MetalLB appends this ConfigMap to FRR's configuration. There is no FRR here, and silence would be worse. */
+/**
+ * Reports an error for the bgpextras ConfigMap, which MetalLB appends to FRR's configuration. This implementation has
+ * no FRR, and silently ignoring the ConfigMap would be worse.
+ */
 function refuseBgpExtras(inventory: Inventory, report: Report): void {
   const extras = fieldAt(inventory.named('ConfigMap', 'bgpextras')?.data, 'extras')
   if (extras === undefined || extras === null || extras === '') return
@@ -130,13 +143,13 @@ function refuseBgpExtras(inventory: Inventory, report: Report): void {
 
 type Entry = Readonly<{ range: Range; text: string; pool: string; field: string; order: number }>
 
-/** How many overlaps of one entry are reported. The limit keeps hostile lists from taking quadratic time. */
+/** Maximum number of overlaps reported for one pool entry. The limit keeps hostile lists from taking quadratic time. */
 const MOST_NAMED = 4
 
 /**
- * Reports entries that overlap an earlier one of the same or an earlier pool (by name). It goes through the entries by
- * first address, and compares each only with those that reach furthest: O(n log n), and every overlapping entry is
- * found. Pools of which one replaces the other may overlap, so each pool that replaces another adds an entry to compare.
+ * Reports pool entries that overlap an earlier entry of the same pool or of an earlier pool by name. A sweep in order
+ * of first address compares each entry only with the entries that extend furthest, which finds every overlapping entry
+ * in O(n log n). Pools may overlap if one replaces the other, so each replacing pool adds one entry to compare.
  */
 function reportOverlaps(pools: readonly ParsedPool[], replacements: Replacements, report: Report): void {
   const overlaps = new Map<Entry, Entry[]>()

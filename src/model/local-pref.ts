@@ -5,22 +5,22 @@ import type { Pool } from './pool.ts'
 import type { Report } from './report.ts'
 import { list } from './wording.ts'
 
-/** How many conflicts of one advertisement are reported. There may be a thousand. */
+/** Maximum number of localPref conflicts reported for one advertisement, which may have a thousand. */
 const MOST_NAMED = 4
 
 type Attached = AttachedAdvertisement<BgpAdvertisement>
 
 /**
- * Whether two advertisements of `pool` would give one prefix two different localPrefs at one peer. The caller checks
- * whether they share a node and a Service.
+ * Returns whether two advertisements of `pool` would send one prefix to one peer with different localPref values. The
+ * caller checks whether they share a node and a Service.
  */
 export function localPrefsClash(a: BgpAdvertisement, b: BgpAdvertisement, pool: Pool): boolean {
   return a.localPref !== b.localPref && sharePeer(a, b) && !aggregateApart(a, b, pool)
 }
 
 /**
- * Reports pairs that conflict for every Service of a pool, at the later one by name. Advertisements with
- * serviceSelectors are only compared when a Service matches both of them.
+ * Reports pairs of BGPAdvertisements whose localPref values conflict for every Service of a pool, on the later
+ * advertisement by name. Advertisements with serviceSelectors are compared only when a Service matches both.
  */
 export function reportLocalPrefs(
   attachments: readonly Attached[],
@@ -56,12 +56,15 @@ function reportPair(
   report.about('BGPAdvertisement', b.name).error('localPrefConflict', 'spec.localPref', message)
 }
 
-/** An empty list of peers means all of them. */
+/** Returns whether two advertisements have a peer in common. An empty peer list means all peers. */
 function sharePeer(a: BgpAdvertisement, b: BgpAdvertisement): boolean {
   return a.peers.size === 0 || b.peers.size === 0 || !a.peers.isDisjointFrom(b.peers)
 }
 
-/** The prefixes always differ if the lengths differ in every family that the pool has. */
+/**
+ * Returns whether the aggregation lengths differ in every IP family of the pool, so that the advertised prefixes always
+ * differ.
+ */
 function aggregateApart(a: BgpAdvertisement, b: BgpAdvertisement, { blocks }: Pool): boolean {
   return blocks.every(({ range }) =>
     range.family === 'ipv4'

@@ -5,16 +5,16 @@ import type { Peer } from './peer.ts'
 import type { Pool } from './pool.ts'
 import type { PoolIndex } from './pool-index.ts'
 
-/** One checked configuration: it is consistent, and all selectors for pools and nodes are resolved. */
+/** A validated MetalLB configuration. It is consistent, and all pool and node selectors are resolved. */
 export type Model = Readonly<{
-  /** Sorted by name, which decides ties. */
+  /** Active pools sorted by name, which breaks ties. */
   pools: readonly Pool[]
   poolIndex: PoolIndex
-  /** The pools that are not in use as their objects are now, because one of them has an error. */
+  /** Latest specs of the pools whose changes are not applied because some pool has an error. */
   heldPools: readonly Pool[]
   l2ByPool: ReadonlyMap<string, readonly L2Advertisement[]>
   bgpByPool: ReadonlyMap<string, readonly BgpAdvertisement[]>
-  /** Sorted by name. */
+  /** BGP peers sorted by name. */
   peers: readonly Peer[]
   nodes: ReadonlyMap<string, Node>
 }>

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What one speaker knows of a network in which its node is: an entry of `status.networks` in its ConfigurationState. */
+/** Defines the network information that a speaker reports about its node in the status of its ConfigurationState. */
 import { createHash } from 'node:crypto'
 import { formatIp, parseIp } from '../lib/ip.ts'
 import { type Cidr, contains, formatCidr, formatRange, parseCidr } from '../lib/prefix.ts'
 import { listAt, textAt } from '../lib/unchecked.ts'
 import type { Pool } from './pool.ts'
 
-/** All in canonical text. The addresses are inside `prefix`, and an empty list is left out. */
+/**
+ * A network to which a speaker's node is attached: an entry of `status.networks`. All addresses are in canonical form
+ * and inside `prefix`, and empty lists are omitted.
+ */
 export type KnownNetwork = Readonly<{
   prefix: string
-  /** Of the speaker's own node: its Node may not list them. */
+  /** Addresses of the speaker's node, which the Node object may not list. */
   nodeAddresses?: readonly string[]
   gateways?: readonly string[]
   nameServers?: readonly string[]
@@ -21,17 +24,20 @@ export type KnownNetwork = Readonly<{
  */
 export type Stranger = Readonly<{ address: string; mac: string; node?: string }>
 
-/** An address on an interface of the speaker's node that its Node does not list: an entry of `status.interfaceAddresses`. */
+/**
+ * An address on an interface of the speaker's node that the Node object does not list: an entry of
+ * `status.interfaceAddresses`.
+ */
 export type InterfaceAddress = Readonly<{ address: string; interface: string }>
 
-/** All that one speaker tells of what is around its node. */
+/** Everything that one speaker reports about the networks and hosts to which its node is connected. */
 export type Surrounding = Readonly<{
   networks: readonly KnownNetwork[]
   strangers: readonly Stranger[]
   interfaceAddresses: readonly InterfaceAddress[]
-  /** The prefixes of the networks in which this speaker probes the first free addresses of each new Layer 2 pool. */
+  /** Prefixes of the networks in which this speaker probes the first free addresses of each new Layer 2 pool. */
   probedNetworks: readonly string[]
-  /** The pools for which it has done so, as `identifyPool` names them. The latest comes first. */
+  /** IDs (see `identifyPool`) of the pools that this speaker has probed, most recent first. */
   probedPools: readonly string[]
 }>
 
@@ -43,20 +49,23 @@ export const EMPTY_SURROUNDING: Surrounding = {
   probedPools: [],
 }
 
-/** What is read of one speaker: its node may be in wrong hands. */
+/** Limits on the entries that are read from one speaker's status, because its node may be compromised. */
 export const MOST_NETWORKS = 16
 const MOST_OF_A_ROLE = 8
 export const MOST_STRANGERS = 256
 export const MAX_INTERFACE_ADDRESSES = 64
 export const MAX_PROBED_POOLS = 64
-/** The longest name of an object, plus the length of the hash that `identifyPool` appends. */
+/** Maximum length of a reported name: the longest object name plus the hash that `identifyPool` appends. */
 const MAX_NAME_LENGTH = 270
 
 const ROLES = ['nodeAddresses', 'gateways', 'nameServers'] as const
 const INTERFACE_NAME = /^[\w.@:+-]{1,15}$/
 const MAC = /^[\da-f]{2}(:[\da-f]{2}){5}$/
 
-/** The network with those of these addresses that are inside it. */
+/**
+ * Builds a `status.networks` entry from a prefix and the addresses of each role. Invalid addresses and addresses
+ * outside the prefix are dropped.
+ */
 export function knownNetwork(
   network: Cidr,
   addressesOf: (role: (typeof ROLES)[number]) => readonly unknown[],
@@ -69,7 +78,7 @@ export function knownNetwork(
   return { prefix: formatCidr(network), ...Object.fromEntries(lists) }
 }
 
-/** Reads the status of a ConfigurationState. What has another form is left out. */
+/** Parses `status.networks` of a ConfigurationState. Malformed entries are skipped. */
 export function networksIn(status: unknown): readonly KnownNetwork[] {
   return listAt(status, 'networks')
     .slice(0, MOST_NETWORKS)
@@ -79,7 +88,7 @@ export function networksIn(status: unknown): readonly KnownNetwork[] {
     })
 }
 
-/** Reads the status of a ConfigurationState. What has another form is left out. */
+/** Parses `status.externalHosts` of a ConfigurationState. Malformed entries are skipped. */
 export function strangersIn(status: unknown): readonly Stranger[] {
   return listAt(status, 'externalHosts')
     .slice(0, MOST_STRANGERS)
@@ -89,7 +98,10 @@ export function strangersIn(status: unknown): readonly Stranger[] {
     })
 }
 
-/** Reads `status.interfaceAddresses` of a ConfigurationState. An interface name with unusual characters is replaced. */
+/**
+ * Parses `status.interfaceAddresses` of a ConfigurationState. An interface name with unusual characters is replaced
+ * with `(unknown)`.
+ */
 export function parseInterfaceAddresses(status: unknown): readonly InterfaceAddress[] {
   return listAt(status, 'interfaceAddresses')
     .slice(0, MAX_INTERFACE_ADDRESSES)
@@ -99,7 +111,7 @@ export function parseInterfaceAddresses(status: unknown): readonly InterfaceAddr
     })
 }
 
-/** Reads `status.probedNetworks` and `status.probedPools` of a ConfigurationState. Malformed entries are left out. */
+/** Parses `status.probedNetworks` and `status.probedPools` of a ConfigurationState. Malformed entries are skipped. */
 export function parseProbeProgress(status: unknown): Pick<Surrounding, 'probedNetworks' | 'probedPools'> {
   return {
     probedNetworks: listAt(status, 'probedNetworks').slice(0, MOST_NETWORKS).filter(isName),
@@ -107,7 +119,10 @@ export function parseProbeProgress(status: unknown): Pick<Surrounding, 'probedNe
   }
 }
 
-/** The name of the pool with a hash of its ranges, such as `lan/5d41402a`. A pool whose ranges change is probed again. */
+/**
+ * Returns the pool's name with a hash of its ranges, such as `lan/5d41402a`, so that a pool is probed again when its
+ * ranges change.
+ */
 export function identifyPool({ name, blocks }: Pick<Pool, 'name' | 'blocks'>): string {
   const ranges = blocks.map(({ range }) => formatRange(range)).join()
   return `${name}/${createHash('sha256').update(ranges).digest('hex').slice(0, 8)}`

@@ -4,51 +4,78 @@ import { type KubeObject, refOf } from '../lib/object.ts'
 import { ObjectProblems, Section } from './read.ts'
 import type { Labels } from './selector.ts'
 
+/** The fields of a Kubernetes Node that affect announcements. */
 export type Node = Readonly<{
   name: string
   labels: Labels
-  /** status.addresses of type InternalIP, in their order. */
+  /** The InternalIP entries of status.addresses, in order. */
   addresses: readonly Ip[]
-  /** Condition NetworkUnavailable is True. */
+  /** True if the NetworkUnavailable condition is True. */
   networkUnavailable: boolean
-  /** Condition Ready is Unknown: Kubernetes has not heard from the node for a while. */
+  /**
+   * True if the Ready condition is Unknown, which means that the control plane has received no heartbeat from the node
+   * for a while.
+   */
   isLost: boolean
-  /** The node is not ready, and has the taint node.kubernetes.io/out-of-service: somebody knows that it is off. */
+  /**
+   * True if the node is not ready and has the node.kubernetes.io/out-of-service taint, which confirms that it is shut
+   * down.
+   */
   outOfService: boolean
-  /** Carries the label node.kubernetes.io/exclude-from-external-load-balancers, whatever its value. */
+  /** True if the Node has the label node.kubernetes.io/exclude-from-external-load-balancers with any value. */
   excluded: boolean
-  /** The node is about to go, so traffic has to be moved away first. A plain cordon does not mean that. */
+  /**
+   * Set if the node is about to be deleted or shut down, so that traffic must be moved away first. A plain cordon does
+   * not set it.
+   */
   leaving: 'deleted' | 'shuttingDown' | null
-  /** The value of the annotation metallb.io/drain, which asks for the same; null: it is absent, or `false`. */
+  /**
+   * Value of the metallb.io/drain annotation, which requests that traffic be moved off the node. Null if it is absent
+   * or `false`.
+   */
   drain: string | null
-  /** The value of the annotation metallb.io/settle: each new value ends the wait of --l2-failback. Null: it is absent. */
+  /**
+   * Value of the annotation `SETTLE_ANNOTATION`, or null if it is absent. Each new value ends the --l2-failback delay.
+   */
   settle: string | null
-  /** No Pods are placed on the node (`kubectl cordon`). */
+  /** True if the Node is unschedulable (`kubectl cordon`). */
   cordoned: boolean
 }>
 
-/** Asks a speaker to hand over what its node announces. The value says why, for people. */
+/**
+ * Node annotation that makes the speaker hand its announcements over to other nodes. The value is a human-readable
+ * reason.
+ */
 export const DRAIN_ANNOTATION = 'metallb.io/drain'
 
 const SETTLE_ANNOTATION = 'metallb.io/settle'
 
-/** A Node with this label announces nothing. */
+/** Node label that prevents the node from announcing any address. */
 export const EXCLUDE_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers'
 
-/** Autoscalers put these on a node before they empty and delete it. For Karpenter, the one before v1 is included. */
+/** Taints that autoscalers set before they drain and delete a node, including the one that Karpenter used before v1. */
 const DELETION_TAINTS: ReadonlySet<string> = new Set([
   'ToBeDeletedByClusterAutoscaler',
   'karpenter.sh/disrupted',
   'karpenter.sh/disruption',
 ])
-/** The cloud provider reports that the machine is off, or shutting down. */
+/** Taint with which the cloud provider reports that the machine is off or shutting down. */
 const SHUTDOWN_TAINT = 'node.cloudprovider.kubernetes.io/shutdown'
-/** Kubernetes acts on this taint only while the node is not ready. It may still be there when the node is back. */
+/**
+ * Taint that marks a node as shut down. Kubernetes acts on it only while the node is not ready, and it may remain after
+ * the node has recovered.
+ */
 export const OUT_OF_SERVICE_TAINT = 'node.kubernetes.io/out-of-service'
-/** A kubelet reports this during its graceful shutdown: in the message, or by its manual in the reason. */
+/**
+ * Text that a kubelet reports during graceful node shutdown, in the Ready condition's message or, according to its
+ * documentation, in the reason.
+ */
 const SHUTDOWN_WORDS = 'node is shutting down'
 
-/** Reads a Node. Status fields and taints in an unknown form count as absent: the node's labels still matter. */
+/**
+ * Parses a Kubernetes Node. Malformed status fields and taints are treated as absent, because the Node's labels still
+ * matter.
+ */
 export function parseNode(object: KubeObject): Node {
   const { name, labels, annotations } = object.metadata
   const status = new Section(object.status, 'status', new ObjectProblems(refOf(object)))
@@ -77,12 +104,15 @@ export function parseNode(object: KubeObject): Node {
   }
 }
 
-/** Whether the speaker of the node hands over what it announces. `onCordon`: --drain-on-cordon. */
+/**
+ * Returns whether the node's speaker must hand its announcements over to other nodes. `onCordon` is the value of
+ * --drain-on-cordon.
+ */
 export function isDrained({ drain, cordoned }: Node, { onCordon }: Readonly<{ onCordon: boolean }>): boolean {
   return drain !== null || (onCordon && cordoned)
 }
 
-/** The names of the drained nodes. */
+/** Returns the names of the nodes that are drained by annotation or, with `onCordon`, by a cordon. */
 export function drainedNodes(nodes: ReadonlyMap<string, Node>, { onCordon = false } = {}): ReadonlySet<string> {
   const drained = nodes.values().filter((node) => isDrained(node, { onCordon }))
   return new Set(drained.map(({ name }) => name))
@@ -104,8 +134,8 @@ function leavingOf(
 const CONTROL_PLANE = ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master']
 
 /**
- * Whether all Nodes are control-plane nodes with the exclude label. kubeadm, Talos and k3s set it, and in such a
- * cluster no node could announce anything.
+ * Returns whether all Nodes are control-plane nodes with the exclude label. kubeadm, Talos and k3s set that label, so
+ * no node in such a cluster could announce anything.
  */
 export function excludesEverybody(nodes: ReadonlyMap<string, Node>): boolean {
   if (nodes.size === 0) return false
@@ -114,12 +144,15 @@ export function excludesEverybody(nodes: ReadonlyMap<string, Node>): boolean {
   })
 }
 
-/** Whether the exclude label is ignored: by `--ignore-exclude-lb`, or if that is null, because of these Nodes. */
+/**
+ * Returns whether the exclude-from-external-load-balancers label is ignored. `flag` is --ignore-exclude-lb; if it is
+ * null, the label is ignored when all Nodes are excluded control-plane nodes.
+ */
 export function ignoresExcludeLabel(given: boolean | null, nodes: ReadonlyMap<string, Node>): boolean {
   return given ?? excludesEverybody(nodes)
 }
 
-/** Whether two sets of node names overlap. While no node is known, they count as overlapping. */
+/** Returns whether two sets of node names overlap. While no Node is known, they are assumed to overlap. */
 export function shareNode(a: ReadonlySet<string>, b: ReadonlySet<string>, nodes: ReadonlyMap<string, Node>): boolean {
   return nodes.size === 0 || !a.isDisjointFrom(b)
 }

@@ -19,6 +19,7 @@ type Spec = BGPAdvertisementSpec
 
 const HOST_BITS = { aggregationLength: 32, aggregationLengthV6: 128 } as const
 
+/** Parses a BGPAdvertisement and resolves its pools, nodes, peers and communities. Problems go to `reporter`. */
 export function parseBgpAdvertisement(
   object: KubeObject,
   context: BgpContext,
@@ -35,7 +36,7 @@ export function parseBgpAdvertisement(
     serviceSelectors: parseSelectors(spec.serviceSelectors, 'spec.serviceSelectors', reporter),
     aggregationLength: spec.aggregationLength ?? HOST_BITS.aggregationLength,
     aggregationLengthV6: spec.aggregationLengthV6 ?? HOST_BITS.aggregationLengthV6,
-    localPref: spec.localPref || null, // 0 is unset, as in MetalLB
+    localPref: spec.localPref || null, // 0 means unset, as in MetalLB.
     communities: parseCommunities(spec.communities ?? [], context.aliases, reporter),
     asPrepend: spec.asPrepend ? { count: spec.asPrepend.count, asn: spec.asPrepend.asn ?? null } : null,
     med: spec.med ?? null,
@@ -43,7 +44,7 @@ export function parseBgpAdvertisement(
   return { advertisement, pools: selectPools(spec, context.pools, reporter) }
 }
 
-/** Checks the lengths by themselves. route-conflicts.ts compares them with the pools. */
+/** Validates the aggregation lengths on their own. route-conflicts.ts compares them with the pools. */
 function checkAggregation(spec: Spec, reporter: Reporter): void {
   for (const key of ['aggregationLength', 'aggregationLengthV6'] as const) {
     const length = spec[key] ?? HOST_BITS[key]
@@ -63,7 +64,10 @@ function checkAggregation(spec: Spec, reporter: Reporter): void {
   }
 }
 
-/** Each community once, in the order of the spec. Invalid ones are reported and left out. */
+/**
+ * Resolves the communities of an advertisement in spec order, without duplicates. Invalid communities are reported and
+ * omitted.
+ */
 function parseCommunities(texts: readonly string[], aliases: Aliases, reporter: Reporter): readonly Community[] {
   reportDuplicates(texts, 'spec.communities', { reporter, what: 'this community' })
   const communities = new Map<string, Community>()

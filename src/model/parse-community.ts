@@ -5,12 +5,13 @@ import type { Report } from './report.ts'
 import type { CommunitySpec } from './resources.generated.ts'
 import { alternatives, quote } from './wording.ts'
 
-/** Name → community, from all Community objects; null: defined but invalid. */
+/** BGP communities by alias name, from all Community objects. Null marks an alias that is defined but invalid. */
 export type Aliases = ReadonlyMap<string, Community | null>
 
 const MAX_16 = 0xffff
 const MAX_32 = 0xffff_ffff
 
+/** Parses all Community objects into a map of aliases, and reports invalid values and duplicate names. */
 export function parseAliases(objects: readonly KubeObject[], report: Report): Aliases {
   const aliases = new Map<string, Community | null>()
   const definedAt = new Map<string, string>()
@@ -40,15 +41,18 @@ export function parseAliases(objects: readonly KubeObject[], report: Report): Al
 }
 
 /**
- * What an advertisement means by `text`: an alias, or else a literal. Null: an invalid alias, reported at its own
- * object. `format`: no literal looks like this, so it is probably an alias that does not exist yet.
+ * Resolves a community in an advertisement as an alias, or else as a literal. Returns null for an invalid alias, which
+ * is reported on its Community object, and `value` for a literal with invalid numbers. Returns `format` if the text is
+ * no literal, and thus probably an alias that does not exist yet.
  */
 export function lookUpCommunity(text: string, aliases: Aliases): Community | null | 'format' | 'value' {
   const alias = aliases.get(text)
   return alias === undefined ? parseCommunity(text) : alias
 }
 
-/** `names`: those of all Community objects, sorted. */
+/**
+ * Returns the error message for an unknown community alias, with a suggestion. `names` are all defined aliases, sorted.
+ */
 export function describeUnknown(text: string, names: readonly string[]): string {
   const cure = alternatives(text, names, 'names in Community objects')
   return `${quote(text)} is neither the name of a community nor a community such as 64512:100; ${cure}`

@@ -9,10 +9,12 @@ import type { L2AdvertisementSpec } from './resources.generated.ts'
 import { selectNodes, selectPools } from './select.ts'
 import { matches, type Selector } from './selector.ts'
 
+/** The pools and Nodes against which an advertisement's selectors are resolved. */
 export type L2Context = Readonly<{ pools: readonly Pool[]; nodes: ReadonlyMap<string, Node> }>
 
 type Preference = Readonly<{ weight: number; selector: Selector }>
 
+/** Parses an L2Advertisement and resolves its pools, nodes and node preference scores. Problems go to `reporter`. */
 export function parseL2Advertisement(
   object: KubeObject,
   { pools, nodes }: L2Context,
@@ -34,7 +36,7 @@ export function parseL2Advertisement(
   return { advertisement, pools: selectPools(spec, pools, reporter) }
 }
 
-/** The sum of the weights that each eligible node gets. Nodes that get none are left out. */
+/** Returns the sum of the matching preference weights for each eligible node. Nodes without a match are omitted. */
 function score(
   preferences: readonly Preference[],
   eligible: ReadonlySet<string>,

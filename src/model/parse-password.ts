@@ -6,24 +6,27 @@ import type { BGPPeerSpec } from './resources.generated.ts'
 import { list, quote, shorten } from './wording.ts'
 
 const TYPES: ReadonlySet<unknown> = new Set(['kubernetes.io/basic-auth', 'Opaque'])
-/** The key that is read if passwordSecret names none. */
+/** Secret key that holds the BGP password if passwordSecret.key is unset. */
 export const DEFAULT_KEY = 'password'
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/
 
-/** Whether a Secret of this type may hold a password. */
+/** Returns whether a Secret of this type may hold a BGP password. */
 export function isPasswordType(type: unknown = 'Opaque'): boolean {
   return TYPES.has(type)
 }
 
 /**
- * A password without the whitespace around it, such as the newline of `echo` or an editor. MetalLB writes the password
- * into a line of FRR's configuration, where such whitespace is lost.
+ * Removes leading and trailing whitespace from a BGP password, such as the newline that `echo` or an editor adds.
+ * MetalLB writes the password into a line of FRR's configuration, which drops such whitespace.
  */
 export function asLine(password: string): string {
   return password.trim()
 }
 
-/** The password of a session, from the object itself or its Secret (in our own namespace); null: there is none. */
+/**
+ * Returns the password of a BGPPeer, from spec.password or from its Secret in MetalLB's namespace. Returns null if
+ * there is none.
+ */
 export function parsePassword(
   spec: Partial<BGPPeerSpec>,
   findSecret: (name: string) => KubeObject | undefined,
@@ -60,7 +63,10 @@ export function parsePassword(
 
 type Value = { ok: true; password: string } | { ok: false; flaw: string }
 
-/** `stringData` is plain text and takes precedence over `data`, which is base64. No message may contain a value. */
+/**
+ * Reads one key of a Secret. `stringData` is plain text and takes precedence over `data`, which is base64. Error
+ * messages must never contain a value.
+ */
 function readKey(secret: KubeObject, key: string): Value {
   const password = fieldAt(secret.stringData, key)
   if (password !== undefined) {

@@ -14,23 +14,23 @@ import type { BGPPeerSpec } from './resources.generated.ts'
 import { selectNodes } from './select.ts'
 import { alternatives, quote, shorten } from './wording.ts'
 
-/** The objects and settings that matter for a BGPPeer. */
+/** The objects and settings that are needed to parse a BGPPeer. */
 export type PeerContext = Readonly<{
   nodes: ReadonlyMap<string, Node>
   profiles: ReadonlyMap<string, BfdProfile>
   findSecret(name: string): KubeObject | undefined
-  /** Routers can dial the speakers; true if that is unknown. */
+  /** Whether speakers accept incoming BGP connections. True if that is unknown. */
   listens: boolean
 }>
 
 type Spec = Partial<BGPPeerSpec>
 
-/** Why there can be no session with a passive peer if routers cannot dial us. */
+/** Message that explains why a passive peer has no session when the speaker does not accept incoming connections. */
 export const NOT_LISTENING = 'passive is true, and this speaker has no --bgp-listen, so nobody can begin the session'
 
 /**
- * Reads a BGPPeer of either version; v1beta1 is converted as by the API server. Null: the errors are reported, and too
- * little is known of the peer to compare it with others.
+ * Parses a BGPPeer of either API version, converting v1beta1 as the API server does. Returns null, after reporting the
+ * errors, if too little is known about the peer to compare it with others.
  */
 export function parsePeer(object: KubeObject, context: PeerContext, reporter: Reporter): Peer | null {
   const spec = (convertPeer(object, PEER_V1BETA2).spec ?? {}) as Spec
@@ -64,7 +64,7 @@ export function parsePeer(object: KubeObject, context: PeerContext, reporter: Re
   return remoteAs !== null && comparable ? { ...peer, remoteAs } : null
 }
 
-/** The AS of the peer; null: it is missing, or our own is. */
+/** Returns the peer's ASN or dynamicASN mode, or null if it or myASN is missing. */
 function parseRemoteAs(
   { myASN, peerASN, dynamicASN, ebgpMultiHop }: Spec,
   reporter: Reporter,
@@ -82,7 +82,7 @@ function parseRemoteAs(
   return myASN ? peerASN || dynamicASN || null : null
 }
 
-/** Whether exactly one of address and interface is set. */
+/** Returns whether exactly one of peerAddress and interface is set, and reports an error otherwise. */
 function checkPlace({ peerAddress, interface: device }: Spec, reporter: Reporter): boolean {
   if (!peerAddress && !device) {
     const message = 'neither peerAddress nor interface is set; set one of them'
@@ -94,7 +94,10 @@ function checkPlace({ peerAddress, interface: device }: Spec, reporter: Reporter
   return Boolean(peerAddress) !== Boolean(device)
 }
 
-/** Mistakes that keep only this session down. They are warnings, so that they do not hold back the others. */
+/**
+ * Reports mistakes that keep only this session down. They are warnings, so that they do not block changes to other
+ * peers.
+ */
 function checkSession(
   { passive, passwordSecret }: Spec,
   { password, listens }: Readonly<{ password: string | null; listens: boolean }>,
@@ -125,7 +128,7 @@ function readIp(text: string, key: keyof Spec, reporter: Reporter): Ip | null {
   return null
 }
 
-/** RFC 4271 §4.2: the BGP identifier is four octets. */
+/** Parses spec.routerID, which must be an IPv4 address because the BGP Identifier has four octets (RFC 4271 §4.2). */
 function readRouterId(text: string, reporter: Reporter): Ip | null {
   const ip = readIp(text, 'routerID', reporter)
   if (ip?.family !== 'ipv6') return ip

@@ -14,12 +14,17 @@ import type { IPAddressPoolSpec } from './resources.generated.ts'
 import { EVERYTHING, type Labels, matchesAny } from './selector.ts'
 import { quote } from './wording.ts'
 
-/** `positions[i]` is the index of blocks[i] in spec.addresses: invalid entries are missing from `blocks`. */
+/**
+ * A parsed IPAddressPool. `positions[i]` is the index of `blocks[i]` in spec.addresses; the indexes can differ because
+ * `blocks` omits invalid entries.
+ */
 export type ParsedPool = Readonly<{ pool: Pool; positions: readonly number[] }>
 
 type Flaw = Diagnostic<ModelCode>
 
-/** Reads an IPAddressPool. `namespaces` has the labels of all Namespaces by name, and null for labels that are unknown. */
+/**
+ * Parses an IPAddressPool. `namespaces` maps each Namespace name to its labels, or to null if the labels are unknown.
+ */
 export function parsePool(
   object: KubeObject,
   namespaces: ReadonlyMap<string, Labels | null>,
@@ -71,7 +76,10 @@ function parseKeepFor(text: string, reporter: Reporter): Pick<Pool, 'keepMs'> {
   return ms > 0 ? { keepMs: Math.ceil(ms / 1000) * 1000 } : {}
 }
 
-/** One entry of spec.addresses: a prefix, whose host bits are dropped, or a range, also with spaces around its ends. */
+/**
+ * Parses one entry of spec.addresses: a CIDR, whose host bits are masked, or a range, which may have spaces around its
+ * ends.
+ */
 function parseBlock(text: string): AddressBlock | Flaw {
   const dash = text.indexOf('-')
   if (dash >= 0) return parseRange(text, [text.slice(0, dash).trim(), text.slice(dash + 1).trim()])
@@ -84,7 +92,10 @@ function parseBlock(text: string): AddressBlock | Flaw {
   return { code: 'invalidAddress', message: `${quote(text)} is neither a prefix nor a range; ${cure}` }
 }
 
-/** What a prefix with host bits means, here and in MetalLB; null: it has none. */
+/**
+ * Returns a warning that shows the effective range, here and in MetalLB, of a CIDR with host bits set. Returns null if
+ * no host bit is set.
+ */
 function hostBitsIn({ text, range }: AddressBlock): string | null {
   const { family, first, last } = range
   const start = text.includes('/') ? parseIp(text.slice(0, text.indexOf('/'))) : undefined
@@ -131,7 +142,8 @@ function parseAllocation(
     namespaceSelectors.length === 0
       ? []
       : [...namespaces.keys()].filter((name) => namespaces.get(name) === null && !names.includes(name))
-  // A section without any condition pins the pool for every Service; one whose conditions match nothing, for none.
+  // A serviceAllocation without conditions pins the pool to every Service. One whose conditions match nothing pins it
+  // to none.
   const unconditional = names.length + namespaceSelectors.length + serviceSelectors.length === 0
   return {
     priority: spec.priority ?? 0,

@@ -8,11 +8,11 @@ import { quote } from './wording.ts'
 type Expression = NonNullable<LabelSelector['matchExpressions']>[number]
 
 const OPERATORS = ['In', 'NotIn', 'Exists', 'DoesNotExist'] as const
-// Kubernetes' grammar of labels: an optional DNS prefix, and a name or value of at most 63 characters.
+// Kubernetes label syntax: an optional DNS prefix, and a name or value of at most 63 characters.
 const NAME = /^[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$/
 const PREFIX = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/
 
-/** Reads a list of selectors, and reports duplicates; `field` is the path of the list. */
+/** Parses a list of label selectors and reports duplicates. `field` is the path of the list. */
 export function parseSelectors(
   selectors: readonly LabelSelector[] | undefined,
   field: string,
@@ -24,7 +24,7 @@ export function parseSelectors(
   return all.map((selector, index) => parseSelector(selector, `${field}[${index}]`, reporter))
 }
 
-/** Reads one selector. Invalid requirements are reported and left out. */
+/** Parses one label selector. Invalid requirements are reported and omitted. */
 export function parseSelector(selector: LabelSelector, field: string, reporter: Reporter): Selector {
   const requirements: Requirement[] = []
   for (const [key, value] of Object.entries(selector.matchLabels ?? {})) {
@@ -42,7 +42,7 @@ export function parseSelector(selector: LabelSelector, field: string, reporter: 
   return { requirements }
 }
 
-/** The requirement, or an error text. */
+/** Parses one matchExpressions entry. Returns the requirement, or an error message. */
 function parseExpression({ key, operator: word, values = [] }: Expression): Requirement | string {
   const operator = OPERATORS.find((known) => known === word)
   if (operator === undefined) return `operator ${quote(word)} is none of ${OPERATORS.join(', ')}; use one of these`
@@ -65,7 +65,9 @@ function flawOfValue(value: string): string | null {
   return `${quote(value)} is no label value; write at most 63 letters, digits, - _ .`
 }
 
-/** Equal for selectors that are equal for MetalLB: the order of labels and of values does not matter. */
+/**
+ * Returns a key that is equal for selectors that MetalLB considers equal. The order of labels and of values is ignored.
+ */
 function identity({ matchLabels = {}, matchExpressions = [] }: LabelSelector): string {
   const labels = Object.entries(matchLabels).toSorted(([a], [b]) => (a < b ? -1 : 1))
   return JSON.stringify([labels, matchExpressions.map(expressionIdentity)])

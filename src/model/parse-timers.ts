@@ -7,16 +7,16 @@ import { quote, shorten } from './wording.ts'
 
 type Timers = Pick<Peer, 'holdMs' | 'keepaliveMs' | 'connectMs'>
 
-/** RFC 4271 §4.2: two octets of seconds. */
+/** Maximum BGP hold time in milliseconds. The field has two octets of seconds (RFC 4271 §4.2). */
 const LONGEST_HOLD_MS = 65_535_000
-/** RFC 4724 §3: 12 bits of seconds. */
+/** Maximum graceful restart time in milliseconds. The field has 12 bits of seconds (RFC 4724 §3). */
 const LONGEST_RESTART_MS = 4_095_000
 const DEFAULT_RESTART = '120s'
 
 /**
- * Reads holdTime, keepaliveTime and connectTime. If only one of the first two is given, the other follows from it (a
- * third, or three times as much); without either, both stay unset. A hold time is sent in whole seconds, so the rest is
- * cut off.
+ * Parses holdTime, keepaliveTime and connectTime of a BGPPeer into milliseconds. If only one of the first two is set,
+ * the other is derived from it at a ratio of 3:1; if neither is set, both stay unset. The hold time is truncated to
+ * whole seconds, as it is sent.
  */
 export function parseTimers(spec: Partial<BGPPeerSpec>, reporter: Reporter): Timers {
   const hold = readDuration(spec.holdTime, 'spec.holdTime', reporter)
@@ -35,11 +35,14 @@ export function parseTimers(spec: Partial<BGPPeerSpec>, reporter: Reporter): Tim
     const message = `keepaliveTime ${shown(spec.keepaliveTime)} is not between 0s and holdTime ${shown(spec.holdTime)}; a third of holdTime is usual`
     reporter.error('invalidKeepaliveTime', 'spec.keepaliveTime', message)
   }
-  // RFC 4271 §4.4: without a hold time no KEEPALIVE is sent.
+  // No KEEPALIVE is sent if the hold time is zero (RFC 4271 §4.4).
   return { holdMs, keepaliveMs: holdMs === 0 ? 0 : keepaliveMs, connectMs }
 }
 
-/** How long the peer keeps our routes while we restart; null: it is not asked to. */
+/**
+ * Returns how long the peer should keep this speaker's routes during a restart (RFC 4724), or null if graceful restart
+ * is disabled.
+ */
 export function parseGracefulRestart(spec: Partial<BGPPeerSpec>, reporter: Reporter): Peer['gracefulRestart'] {
   const { enableGracefulRestart: short, gracefulRestart: long } = spec
   if (short !== undefined && long !== undefined && short !== long.enabled) {
@@ -60,7 +63,7 @@ export function parseGracefulRestart(spec: Partial<BGPPeerSpec>, reporter: Repor
 
 function parseConnectTime(text: string | undefined, reporter: Reporter): number | null {
   const connectMs = readDuration(text, 'spec.connectTime', reporter)
-  // The CRD's rule counts whole milliseconds and ignores the rest.
+  // The CRD's validation rule uses whole milliseconds and ignores the remainder.
   const countedMs = Math.trunc(connectMs ?? 1000)
   if (countedMs < 1000 || countedMs > 65_535_000 || countedMs % 1000 !== 0) {
     const message = `connectTime ${shown(text)} is no whole number of seconds from 1s to 65535s; change it`
@@ -69,7 +72,10 @@ function parseConnectTime(text: string | undefined, reporter: Reporter): number 
   return connectMs
 }
 
-/** Milliseconds; null: the field is unset or invalid. */
+/**
+ * Parses a duration field into milliseconds. Returns null if it is unset, or reports an error and returns null if it is
+ * invalid.
+ */
 function readDuration(text: string | undefined, field: string, reporter: Reporter): number | null {
   if (text === undefined) return null
   const ms = parseDuration(text)
@@ -83,7 +89,7 @@ function readDuration(text: string | undefined, field: string, reporter: Reporte
   return ms ?? null
 }
 
-/** The text as it was written, shortened: a duration may have any number of terms. */
+/** Returns a duration as the user wrote it, shortened for a message because it may have any number of terms. */
 function shown(text: string | undefined): string {
   return shorten(text ?? 'unset')
 }

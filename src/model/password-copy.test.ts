@@ -19,7 +19,7 @@ function copied(peers: readonly KubeObject[], ...secrets: readonly KubeObject[])
 const secretsIn = (copy: KubeObject) =>
   readCopy(copy).flatMap(({ type, object }) => (type === 'applied' ? [object] : []))
 
-/** What the model reads of each peer by itself, because two of them would conflict. */
+/** Loads each peer separately, because two of them would conflict, and returns its password and problems. */
 const readings = (peers: readonly KubeObject[], ...secrets: readonly KubeObject[]) =>
   peers.map((one) => {
     const { model, problems } = load(one, ...secrets)
@@ -28,22 +28,26 @@ const readings = (peers: readonly KubeObject[], ...secrets: readonly KubeObject[
 
 const CASES: [name: string, peers: KubeObject[], secrets: KubeObject[]][] = [
   ['one Secret', [named('bgp')], [bgp()]],
-  ['one Secret for several peers, and another key of it', [named('bgp'), named('bgp', 'pw')], [bgp()]],
-  ['a Secret that is not there', [named('bgp'), named('none')], [bgp()]],
-  ['a key that is not there: the others are named', [named('bgp', 'x')], [bgp()]],
-  ['no data at all', [named('bgp')], [bgp({ data: undefined })]],
-  ['a type that holds no passwords', [named('bgp')], [bgp({ type: 'kubernetes.io/tls' })]],
-  ['a type that holds no passwords, and no such key', [named('bgp', 'x')], [bgp({ type: 'kubernetes.io/tls' })]],
+  ['two peers that use different keys of one Secret', [named('bgp'), named('bgp', 'pw')], [bgp()]],
+  ['a missing Secret', [named('bgp'), named('none')], [bgp()]],
+  ['a missing key, whose error lists the other keys', [named('bgp', 'x')], [bgp()]],
+  ['a Secret without data', [named('bgp')], [bgp({ data: undefined })]],
+  ['a Secret of an unsupported type', [named('bgp')], [bgp({ type: 'kubernetes.io/tls' })]],
+  ['a Secret of an unsupported type without the key', [named('bgp', 'x')], [bgp({ type: 'kubernetes.io/tls' })]],
   ['an empty password', [named('bgp')], [bgp({ data: { password: '' } })]],
-  ['the longest password, as a line', [named('bgp')], [bgp({ data: { password: base64(`${'p'.repeat(80)}\n`) } })]],
+  [
+    'a password of maximum length with a trailing newline',
+    [named('bgp')],
+    [bgp({ data: { password: base64(`${'p'.repeat(80)}\n`) } })],
+  ],
 ]
 for (const [name, peers, secrets] of CASES) {
-  test(`a speaker reads from the copy what a controller reads: ${name}`, () => {
+  test(`the password copy gives a speaker the same result as the original Secrets for ${name}`, () => {
     assert.deepEqual(readings(peers, ...secretsIn(copied(peers, ...secrets))), readings(peers, ...secrets))
   })
 }
 
-test('nothing is copied but the passwords that peers name', () => {
+test('buildPasswordCopy copies only the passwords that peers reference', () => {
   const tls = core('Secret', 'tls', { type: 'kubernetes.io/tls', data: { 'tls.key': base64('a key') } })
   const ring = core('Secret', 'ring', { type: 'Opaque', data: { secretkey: base64('a ring key') } })
   const shown = JSON.stringify(secretsIn(copied([named('bgp'), named('tls', 'tls.key')], bgp(), tls, ring)))
@@ -55,13 +59,13 @@ test('nothing is copied but the passwords that peers name', () => {
   )
 })
 
-test('a private key is no password: a BGPPeer that names one does not bring it to speakers', () => {
+test('buildPasswordCopy does not copy a private key that a BGPPeer references', () => {
   const key = `-----BEGIN PRIVATE KEY-----\n${'MIGHAgEA'.repeat(20)}`
   const webhooks = core('Secret', 'webhooks', { type: 'Opaque', data: { 'tls.key': base64(key) } })
   const peers = [named('webhooks', 'tls.key')]
   const copies = secretsIn(copied(peers, webhooks))
   assert.doesNotMatch(JSON.stringify(copies), new RegExp(base64(key).slice(0, 20)))
-  // TCP MD5 refuses it like the original: no session starts without a password.
+  // TCP MD5 rejects the placeholder like the original, so no session starts without a password.
   const [reading] = readings(peers, ...copies)
   assert.equal(reading?.password?.length, 81)
   const longest = base64('p'.repeat(80))
@@ -71,13 +75,13 @@ test('a private key is no password: a BGPPeer that names one does not bring it t
   )
 })
 
-test('a copy that is named itself is not copied into itself', () => {
+test('buildPasswordCopy does not copy the copy when a peer references it', () => {
   const peers = [named(PASSWORDS, PASSWORDS)]
   const first = copied(peers)
   assert.deepEqual(copied(peers, first), first)
 })
 
-test('what somebody else wrote into the copy is no Secret', () => {
+test('parsePasswordCopy yields no usable Secret for entries that the controller did not write', () => {
   const data = { a: 'e', b: 7, c: base64('null'), d: base64('"x"') }
   const copy = core('Secret', PASSWORDS, { data })
   const found = readCopy(copy).map(({ type, object }) => `${type} ${object.metadata.name}`)
@@ -85,7 +89,7 @@ test('what somebody else wrote into the copy is no Secret', () => {
   assert.equal(load(named('d'), ...secretsIn(copy)).problems.length, 1)
 })
 
-test('a type that is no text, however deep, is no Secret and ends no speaker', () => {
+test('parsePasswordCopy skips an entry with a deeply nested type without crashing', () => {
   const type = `${'['.repeat(50_000)}${']'.repeat(50_000)}`
   const text = `{"type": ${type}, "data": {"password": "eA=="}}`
   const copy = core('Secret', PASSWORDS, { data: { bgp: Buffer.from(text).toString('base64') } })
@@ -95,7 +99,7 @@ test('a type that is no text, however deep, is no Secret and ends no speaker', (
   )
 })
 
-test('a password that has not come yet is an error that its copy cures', () => {
+test('loadConfig reports a password that is not copied yet as a transient error', () => {
   const [problem, ...others] = load(named('bgp'), awaitedSecret('bgp', 'metallb-system')).problems
   assert.deepEqual([problem?.code, problem?.transient, others], ['awaitedSecret', true, []])
 })

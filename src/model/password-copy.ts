@@ -1,31 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Copies the passwords of BGP peers for speakers. A speaker may read only one Secret, into which the leading controller
- * copies the values that BGPPeers need from others. So a compromised node reveals these passwords, but not the key of
- * the webhooks' certificate authority. The model reads the same from the copy as from the originals, mistakes included.
- * Only values that are too long for a password are left out.
+ * Copies BGP passwords for speakers. A speaker may read only one Secret, into which the leading controller copies the
+ * values that BGPPeers reference in other Secrets. A compromised node therefore exposes these passwords, but not the
+ * key of the webhook certificate authority. Loading the configuration from the copy gives the same result as from the
+ * originals, including errors. Only values that are too long for a password are omitted.
  */
 import type { KubeObject, ObjectEvent } from '../lib/object.ts'
 import { type Fields, fieldAt, fieldsOf, parsedJson, textAt } from '../lib/unchecked.ts'
 import { asLine, DEFAULT_KEY, isPasswordType } from './parse-password.ts'
 
-/** The name of the Secret with the copy, in MetalLB's own namespace. */
+/** Name of the Secret in MetalLB's namespace that holds the copied BGP passwords. */
 export const PASSWORDS = 'metallb-bgp-passwords'
 
-/** The limit of TCP MD5. */
+/** Maximum length of a BGP password in bytes, which is the TCP MD5 key limit. */
 export const MOST_PASSWORD_BYTES = 80
-/** Replaces a longer value, such as a private key. It is refused like the original. */
+/** Placeholder for a value that is too long for a password, such as a private key. It is rejected like the original. */
 const TOO_LONG = Buffer.alloc(MOST_PASSWORD_BYTES + 1, 'x').toString('base64')
 
-/** The name of the Secret that a BGPPeer refers to; '': there is none. */
+/** Returns the name of the Secret that a BGPPeer references in passwordSecret, or '' if there is none. */
 export function passwordSecretOf(peer: KubeObject): string {
   return textAt(peer['spec'], 'passwordSecret', 'name')
 }
 
 /**
- * The `data` of the copy. For each Secret that a BGPPeer refers to, it has the type and the keys as JSON, under the
- * name of the Secret. Values are included if a peer refers to their key and a password can be that long. Null: there is
- * no such Secret.
+ * Builds the `data` of the password copy. Each Secret that a BGPPeer references is stored under its name as JSON with
+ * its type and keys, or as null if it does not exist. A value is included only if a peer references its key and it is
+ * short enough for a password.
  */
 export function copyPasswords(
   peers: Iterable<KubeObject>,
@@ -38,7 +38,7 @@ export function copyPasswords(
     if (name !== '') keys.set(name, (keys.get(name) ?? new Set()).add(key))
   }
   const entries = [...keys].map(([name, wanted]) => {
-    // A copy of the copy would grow with each write.
+    // Never copy the copy itself, because it would grow with each write.
     const secret = name === PASSWORDS ? undefined : findSecret(name)
     return [name, encode(secret ? extractOf(secret, wanted) : null)]
   })
@@ -61,11 +61,14 @@ function encode(value: unknown): string {
   return Buffer.from(JSON.stringify(value)).toString('base64')
 }
 
-/** The Secrets in a copy, as far as BGPPeers need them; `deleted`: there is none with that name. */
+/**
+ * Parses the password copy into one event per referenced Secret. A `deleted` event means that the original Secret does
+ * not exist.
+ */
 export function readCopy({ data, metadata: { namespace } }: KubeObject): readonly ObjectEvent[] {
   return Object.entries(fieldsOf(data)).flatMap(([name, text]): readonly ObjectEvent[] => {
     const value = typeof text === 'string' ? parsedJson(Buffer.from(text, 'base64').toString()) : undefined
-    if (value === undefined) return [] // not ours
+    if (value === undefined) return [] // The controller did not write this entry.
     if (value === null) return [{ type: 'deleted', object: secretNamed(name, namespace) }]
     const type = fieldAt(value, 'type')
     if (type !== undefined && typeof type !== 'string') return []
@@ -74,7 +77,7 @@ export function readCopy({ data, metadata: { namespace } }: KubeObject): readonl
   })
 }
 
-/** The placeholder for a Secret that no copy contains yet. */
+/** Returns a placeholder for a Secret that the controller has not copied yet. */
 export function awaitedSecret(name: string, namespace: string): KubeObject {
   return secretNamed(name, namespace, { awaited: true })
 }

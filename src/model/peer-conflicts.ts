@@ -9,9 +9,9 @@ import { list, namesOf, shorten } from './wording.ts'
 type Context = Readonly<{ nodes: ReadonlyMap<string, Node>; replacements: Replacements; report: Report }>
 
 /**
- * Reports peers that would need two sessions with one place from one node: same address or interface, port and VRF, and
- * a shared node, unless one replaces the other. The conflict is reported at the later one by name. `peers` are sorted
- * by name.
+ * Reports BGPPeers that would need two sessions from one node to the same endpoint (address or interface, port and
+ * VRF), unless one replaces the other. The conflict is reported on the later peer by name. `peers` must be sorted by
+ * name.
  */
 export function reportPeerConflicts(peers: readonly Peer[], { nodes, replacements, report }: Context): void {
   for (const [place, rivals] of Map.groupBy(peers, describePlace)) {
@@ -33,22 +33,22 @@ export function reportPeerConflicts(peers: readonly Peer[], { nodes, replacement
   }
 }
 
-/** Where the peer leads, in words. A node has one session with each place. */
+/** Describes a peer's endpoint: its address or interface, port and VRF. A node has one BGP session per endpoint. */
 export function describePlace({ address, interface: device, port, vrf }: Peer): string {
   const place = address ? formatIp(address) : `interface ${shorten(device ?? '')}`
   return `${place} port ${port}${vrf === null ? '' : ` in VRF ${shorten(vrf)}`}`
 }
 
 /**
- * Reports peers that would share a BFD session on one node (same place except for the port, other BGP sessions), but
- * name different profiles for it. The error is reported at the later one by name. `peers` are sorted by name.
+ * Reports BGPPeers that would share a BFD session on one node, because their endpoints differ only in the port, but
+ * name different BFDProfiles. The error is reported on the later peer by name. `peers` must be sorted by name.
  */
 export function reportBfdConflicts(peers: readonly Peer[], nodes: ReadonlyMap<string, Node>, report: Report): void {
   const watched = peers.filter(({ bfdProfile }) => bfdProfile !== null)
   for (const rivals of Map.groupBy(watched, placeOf).values()) {
     for (const [index, later] of rivals.entries()) {
       const others = rivals.slice(0, index).filter(({ bfdProfile }) => bfdProfile !== later.bfdProfile)
-      // Peers with the same port are already reported for that.
+      // Peers with the same port are already reported as an endpoint conflict.
       const apart = others.filter(({ port }) => port !== later.port)
       const earlier = apart.find((peer) => shareNode(peer.nodes, later.nodes, nodes))
       if (earlier) blame(later, earlier, report)
@@ -64,7 +64,10 @@ function blame(later: Peer, earlier: Peer, report: Report): void {
   report.about('BGPPeer', later.name).error('conflictingBfdProfiles', 'spec.bfdProfile', message)
 }
 
-/** Another path to the address has another session. */
+/**
+ * Returns a key that is equal for peers that share a BFD session. A different source address, VRF or multihop setting
+ * means a separate session.
+ */
 function placeOf({ address, interface: device, vrf, sourceAddress, ebgpMultiHop }: Peer): string {
   const way = [sourceAddress && formatIp(sourceAddress), vrf, ebgpMultiHop]
   return JSON.stringify([address ? formatIp(address) : null, device, ...way])

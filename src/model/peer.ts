@@ -2,16 +2,22 @@
 import type { Ip } from '../lib/ip.ts'
 import type { BfdProfile } from './bfd-profile.ts'
 
-/** A checked BGPPeer of either version, with its Secret, profile and nodes resolved. Null: the engine's default. */
+/**
+ * A validated BGPPeer of either API version, with its Secret, BFDProfile and nodes resolved. A null field uses the BGP
+ * engine's default.
+ */
 export type Peer = Readonly<{
   name: string
-  /** Peers that this one overlaps, because one replaces the other. Whoever names one of them means this one, too. */
+  /**
+   * Names of the peers that this peer overlaps because one replaces the other. A reference to any of them also selects
+   * this peer.
+   */
   partners?: readonly string[]
   myAsn: number
-  /** A fixed number, or any AS that is (not) ours. */
+  /** The peer's ASN, or `internal` for the local AS, or `external` for any other AS. */
   remoteAs: number | 'internal' | 'external'
   localAsn: number | null
-  /** Exactly one of address and interface (unnumbered) is set. */
+  /** Exactly one of `address` and `interface` (BGP unnumbered) is set. */
   address: Ip | null
   interface: string | null
   sourceAddress: Ip | null
@@ -23,7 +29,7 @@ export type Peer = Readonly<{
   nodes: ReadonlySet<string>
   password: string | null
   bfdProfile: string | null
-  /** The contents of that profile. */
+  /** Settings of the BFDProfile that `bfdProfile` names. */
   bfd: BfdProfile | null
   gracefulRestart: Readonly<{ restartMs: number }> | null
   ebgpMultiHop: boolean
@@ -33,7 +39,7 @@ export type Peer = Readonly<{
   ttlSecurityHops: number | null
 }>
 
-/** Whether the peer is in the AS that it sees us in (iBGP). */
+/** Returns whether the session is iBGP, that is, whether the peer is in the AS that this speaker presents to it. */
 export function isInternal({ remoteAs, localAsn, myAsn }: Peer): boolean {
   return remoteAs === 'internal' || remoteAs === (localAsn ?? myAsn)
 }

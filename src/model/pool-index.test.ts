@@ -25,7 +25,7 @@ const CASES: readonly (readonly [string, string | undefined])[] = [
   ['2001:db8:0:1::', undefined],
 ]
 for (const [text, expected] of CASES) {
-  test(`${text} is in ${expected ?? 'no pool'}`, () => {
+  test(`PoolIndex.find maps ${text} to ${expected ?? 'no pool'}`, () => {
     const ip = parseIp(text)
     assert.ok(ip)
     assert.equal(model?.poolIndex.find(ip)?.name, expected)
@@ -39,7 +39,7 @@ const GROUPS: readonly (readonly [readonly string[], string | undefined])[] = [
   [[], undefined],
 ]
 for (const [texts, expected] of GROUPS) {
-  test(`${texts.join(' and ') || 'nothing'}: ${expected ?? 'no common pool'}`, () => {
+  test(`PoolIndex.findAll maps ${texts.join(' and ') || 'nothing'} to ${expected ?? 'no common pool'}`, () => {
     assert.equal(model?.poolIndex.findAll(texts.flatMap((text) => parseIp(text) ?? []))?.name, expected)
   })
 }

@@ -4,7 +4,10 @@ import type { Pool } from './pool.ts'
 
 type Entry = Readonly<{ first: bigint; last: bigint; pool: Pool }>
 
-/** Finds the pool of an address by binary search: the pools of one model never overlap. */
+/**
+ * Finds the pool that contains an address by binary search, which works because the pools of a configuration never
+ * overlap.
+ */
 export class PoolIndex {
   readonly #entries: Readonly<Record<Family, readonly Entry[]>>
 
@@ -30,7 +33,7 @@ export class PoolIndex {
     return entry && bits <= entry.last ? entry.pool : undefined
   }
 
-  /** The pool that has all of these addresses; undefined: there is none. */
+  /** Returns the pool that contains all of these addresses, or undefined if there is none. */
   findAll(ips: readonly Ip[]): Pool | undefined {
     const pools = new Set(ips.map((ip) => this.find(ip)))
     return pools.size === 1 ? [...pools][0] : undefined

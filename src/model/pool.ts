@@ -2,16 +2,19 @@
 import { type Cidr, overlap, type Range, rangeOf } from '../lib/prefix.ts'
 import type { Labels, Selector } from './selector.ts'
 
-/** One entry of spec.addresses, and its range. With `entry`: a part of that entry; a newer pool has the other parts. */
+/**
+ * One entry of a pool's spec.addresses with its address range. If `entry` is set, the block is only a part of that
+ * entry, and a replacing pool has the rest.
+ */
 export type AddressBlock = Readonly<{ text: string; range: Range; entry?: string }>
 
 /**
- * spec.serviceAllocation, resolved: `namespaces` is the union of the names and the matching namespaceSelectors. A
- * section without conditions has EVERYTHING as its only service selector. Both lists are empty if the conditions match
- * nothing.
+ * Resolved spec.serviceAllocation of a pool. `namespaces` is the union of the listed names and the matches of
+ * namespaceSelectors. A section without conditions has `EVERYTHING` as its only service selector. Both lists are empty
+ * if the conditions match nothing.
  */
 export type Allocation = Readonly<{
-  /** Lower numbers come first; 0 is unset and comes last. */
+  /** Pool priority. Lower numbers come first; 0 means unset and comes last. */
   priority: number
   namespaces: ReadonlySet<string>
   /** Namespaces that namespaceSelectors may or may not match, because their labels exceed the limit. Absent if there are none. */
@@ -19,27 +22,32 @@ export type Allocation = Readonly<{
   serviceSelectors: readonly Selector[]
 }>
 
-/** An IPAddressPool. `blocks` are in the order of the spec, which is the order of allocation. */
+/** A parsed IPAddressPool. `blocks` are in spec order, which is the allocation order. */
 export type Pool = Readonly<{
   name: string
-  /** Pools that this one overlaps, because one replaces the other. Whoever names one of them means this one, too. */
+  /**
+   * Names of the pools that this pool overlaps because one replaces the other. A reference to any of them also selects
+   * this pool.
+   */
   partners?: readonly string[]
   labels: Labels
   blocks: readonly AddressBlock[]
   autoAssign: boolean
-  /** Never assign IPv4 x.x.x.0 and x.x.x.255. */
+  /** If true, IPv4 addresses that end in .0 or .255 are never assigned. */
   avoidBuggyIps: boolean
-  /** An address of the pool in spec.externalIPs of a Service is a request for it. */
+  /** If true, a pool address in a Service's spec.externalIPs is treated as a request for that address. */
   allowExternalIps: boolean
-  /** Classes that are not ours, whose Services are announced if they have an address of the pool. */
+  /** Foreign loadBalancerClass values whose Services are announced if they have an address of this pool. */
   announceClasses: readonly string[]
-  /** How long the addresses of a deleted Service are kept for it; absent: not at all. */
+  /**
+   * How long the addresses of a deleted Service are retained for it, in milliseconds. Absent if they are not retained.
+   */
   keepMs?: number
-  /** Not null: the pool is pinned, and not assigned to other Services automatically. */
+  /** If set, the pool is pinned to the selected Services and is not automatically assigned to others. */
   allocation: Allocation | null
 }>
 
-/** Whether some addresses of the pool are in the network. */
+/** Returns whether any address of the pool is inside the network. */
 export function isInNetwork({ blocks }: Pool, network: Cidr): boolean {
   const whole = rangeOf(network)
   return blocks.some(({ range }) => overlap(range, whole))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which parts of a configuration an error affects: only those of its object. */
+/**
+ * Determines the scope of a configuration error, which affects only the part of the configuration that its object
+ * belongs to.
+ */
 import { type KubeObject, keyOfObject, keyOfRef } from '../lib/object.ts'
 import type { Problem } from '../lib/problem.ts'
 import type { Node } from './node.ts'
@@ -8,16 +11,16 @@ import type { Reporter } from './report.ts'
 import type { BGPPeerSpec } from './resources.generated.ts'
 import { selectNodes } from './select.ts'
 
-/** The parts that can be held back separately. */
+/** Parts of the configuration that can fall back to their last known good state independently. */
 export const PARTS = ['pools', 'layer2', 'bgp'] as const
 export type ModelPart = (typeof PARTS)[number]
 
-/** A part that does not follow the current objects. */
+/** A part of the configuration that does not reflect the current objects because of an error. */
 export type Held = Readonly<{
   part: ModelPart
-  /** Null: on all nodes. */
+  /** Nodes on which the part is stale, or null for all nodes. */
   nodes: readonly string[] | null
-  /** Whether an earlier valid state is in use instead. */
+  /** Whether a last known good state is in use instead. */
   hasStandIn: boolean
 }>
 
@@ -28,17 +31,19 @@ const PART_OF: ReadonlyMap<string, ModelPart> = new Map([
   ['BFDProfile', 'bgp'],
   ['Community', 'bgp'],
   ['BGPAdvertisement', 'bgp'],
-  // Passwords, and configuration for FRR.
+  // Secrets hold BGP passwords, and the bgpextras ConfigMap holds FRR configuration.
   ['Secret', 'bgp'],
   ['ConfigMap', 'bgp'],
 ])
 
-/** The part that objects of this kind belong to; null: none, or the kind is unknown. */
+/**
+ * Returns the configuration part that objects of this kind belong to, or null if there is none or the kind is unknown.
+ */
 export function partOf({ kind }: Pick<KubeObject, 'kind'>): ModelPart | null {
   return PART_OF.get(kind) ?? null
 }
 
-/** The objects that have an error. */
+/** Returns the objects for which `problems` contains an error. */
 export function culpritsOf(problems: readonly Problem[], objects: readonly KubeObject[]): readonly KubeObject[] {
   const errors = problems.filter(({ severity }) => severity === 'error')
   if (errors.length === 0) return []
@@ -46,7 +51,10 @@ export function culpritsOf(problems: readonly Problem[], objects: readonly KubeO
   return objects.filter((object) => names.has(keyOfObject(object)))
 }
 
-/** The names of the nodes that an object selects. Without valid nodeSelectors these are all nodes. */
+/**
+ * Returns the names of the nodes that an object's nodeSelectors match, or all nodes if the selectors are missing or
+ * invalid.
+ */
 export function nodesOf({ spec }: KubeObject, nodes: ReadonlyMap<string, Node>): ReadonlySet<string> {
   let isClear = true
   const doubt = () => {

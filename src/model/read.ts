@@ -4,7 +4,10 @@ import { isRecord } from '../lib/unchecked.ts'
 import type { Labels } from './selector.ts'
 import { quote } from './wording.ts'
 
-/** A section of an unchecked object. A field with a wrong type is recorded as a problem, and read as absent. */
+/**
+ * Reads typed fields from one section of an unstructured Kubernetes object. A field of the wrong type is recorded as a
+ * problem and treated as absent.
+ */
 export class Section {
   readonly #fields: Readonly<Record<string, unknown>>
   readonly #path: string
@@ -27,19 +30,19 @@ export class Section {
     return value === undefined || typeof value === 'boolean' ? value : this.#wrong(key, 'true or false', value)
   }
 
-  /** One of the words of an enumeration. Kubernetes reads an empty one as absent. */
+  /** Reads an enum field. An empty string is treated as absent, as in Kubernetes. */
   oneOf<T extends string>(key: string, allowed: readonly T[]): T | undefined {
     const value = this.#get(key)
     if (value === undefined || value === '') return undefined
     return allowed.find((word) => word === value) ?? this.#wrong(key, allowed.join(' or '), value)
   }
 
-  /** A TCP or UDP port, 1 to 65535. */
+  /** Reads a TCP or UDP port from 1 to 65535. */
   port(key: string): number | undefined {
     return this.integer(key, { least: 1, most: 65535, what: 'a port' })
   }
 
-  /** A whole number in this range. */
+  /** Reads an integer from `min` to `max`, inclusive. */
   integer(
     key: string,
     { least, most, what = 'a whole number' }: Readonly<{ least: number; most: number; what?: string }>,
@@ -50,18 +53,18 @@ export class Section {
     return valid ? value : this.#wrong(key, `${what} from ${least} to ${most}`, value)
   }
 
-  /** Like `port`, but 0 means none, as Kubernetes writes it. */
+  /** Reads a port, returning null if the field is absent or 0, which Kubernetes uses for unset. */
   optionalPort(key: string): number | null {
     return this.#get(key) === 0 ? null : (this.port(key) ?? null)
   }
 
-  /** Like `port`, but the field is required; 0: it is invalid. */
+  /** Reads a required port. Records a problem and returns 0 if the field is missing or invalid. */
   requiredPort(key: string): number {
     if (this.#get(key) === undefined) this.#wrong(key, 'a port from 1 to 65535', undefined)
     return this.port(key) ?? 0
   }
 
-  /** Whether the field is set, even if its value is invalid. */
+  /** Returns whether the field is set, even if its value is invalid. */
   has(key: string): boolean {
     return this.#get(key) !== undefined
   }
@@ -106,7 +109,10 @@ export class Section {
     return Array.isArray(value) ? value : (this.#wrong(key, 'a list', value) ?? [])
   }
 
-  /** `null` counts as absent, as in the API server. Inherited properties do not count. */
+  /**
+   * Returns the value of a field. `null` is treated as absent, as in the API server, and inherited properties are
+   * ignored.
+   */
   #get(key: string): unknown {
     return Object.hasOwn(this.#fields, key) ? (this.#fields[key] ?? undefined) : undefined
   }
@@ -116,7 +122,7 @@ export class Section {
   }
 }
 
-/** The invalid fields of one object. */
+/** Collects the field validation errors of one Kubernetes object. */
 export class ObjectProblems {
   readonly problems: Problem[] = []
   readonly #object: ObjectRef
@@ -125,7 +131,7 @@ export class ObjectProblems {
     this.#object = object
   }
 
-  /** A field that is wrong by itself. */
+  /** Records a schema error for a field whose value is not what `expected` describes. */
   add(field: string, expected: string, value: unknown): void {
     this.error('schema', field, `this is ${describe(value)}, expected ${expected}; correct it`)
   }

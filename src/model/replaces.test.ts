@@ -19,40 +19,44 @@ function modelOf(...objects: readonly KubeObject[]): Model {
   return model
 }
 
-/** [name, objects, each pool as `name: blocks (partners)`] */
+/** Each case is [name, objects, each pool as `name: blocks (overlapping pools)`]. */
 const POOLS: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
   [
-    'a split',
+    'splits an address off a pool',
     [lan, replacing(gateway, 'lan')],
     ['gateway: 192.0.2.129/32 (lan)', 'lan: 192.0.2.2-192.0.2.128 192.0.2.130-192.0.2.254 (gateway)'],
   ],
-  ['a rename', [same('a'), replacing(same('b'), 'a')], ['a:  (b)', 'b: 192.0.2.0/24 (a)']],
-  ['a rename to an earlier name', [same('b'), replacing(same('a'), 'b')], ['a: 192.0.2.0/24 (b)', 'b:  (a)']],
+  ['renames a pool', [same('a'), replacing(same('b'), 'a')], ['a:  (b)', 'b: 192.0.2.0/24 (a)']],
   [
-    'two pools become one',
+    'renames a pool to a name that sorts earlier',
+    [same('b'), replacing(same('a'), 'b')],
+    ['a: 192.0.2.0/24 (b)', 'b:  (a)'],
+  ],
+  [
+    'merges two pools into one',
     [pool('a', ['192.0.2.0/25']), pool('b', ['192.0.2.128/25', 'fd00::/64']), replacing(same('c'), ' a, b ')],
     ['a:  (c)', 'b: fd00::/64 (c)', 'c: 192.0.2.0/24 (a,b)'],
   ],
   [
-    'one pool becomes two',
+    'splits one pool into two',
     [same('a'), replacing(pool('b', ['192.0.2.128/25']), 'a'), replacing(pool('c', ['192.0.2.0/26']), 'a')],
     ['a: 192.0.2.64-192.0.2.127 (b,c)', 'b: 192.0.2.128/25 (a)', 'c: 192.0.2.0/26 (a)'],
   ],
   [
-    'the old pool was narrowed',
+    'has no effect once the old pool is narrowed',
     [pool('lan', ['192.0.2.0/25']), replacing(gateway, 'lan')],
     ['gateway: 192.0.2.129/32 ()', 'lan: 192.0.2.0/25 ()'],
   ],
   [
-    'a chain',
+    'follows a chain of pools',
     [same('a'), replacing(same('b'), 'a'), replacing(same('c'), 'b')],
     ['a:  (b,c)', 'b:  (a,c)', 'c: 192.0.2.0/24 (a,b)'],
   ],
-  ['the old pool is gone', [replacing(gateway, 'lan')], ['gateway: 192.0.2.129/32 ()']],
-  ['a pool names itself', [replacing(gateway, 'gateway')], ['gateway: 192.0.2.129/32 ()']],
+  ['has no effect once the old pool is deleted', [replacing(gateway, 'lan')], ['gateway: 192.0.2.129/32 ()']],
+  ['has no effect when a pool names itself', [replacing(gateway, 'gateway')], ['gateway: 192.0.2.129/32 ()']],
 ]
 for (const [title, objects, expected] of POOLS) {
-  test(`replaces: ${title}`, () => {
+  test(`metallb.io/replaces ${title}`, () => {
     const described = modelOf(...objects).pools.map(({ name, blocks, partners = [] }) => {
       return `${name}: ${blocks.map(({ text }) => text).join(' ')} (${partners.join()})`
     })
@@ -62,20 +66,20 @@ for (const [title, objects, expected] of POOLS) {
 
 const SIX = ['a', 'b', 'c', 'd', 'e', 'f']
 const REFUSED: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  ['another name', [lan, replacing(gateway, 'lann')], [overlaps('lan')]],
+  ['an overlap when it names another pool', [lan, replacing(gateway, 'lann')], [overlaps('lan')]],
   [
-    'a third pool',
+    'an overlap with a third pool',
     [pool('a', ['192.0.2.0/25']), pool('b', ['192.0.2.128/25']), replacing(same('c'), 'a')],
     [overlaps('c')],
   ],
   [
-    'two new pools with the same addresses',
+    'two replacing pools with the same addresses',
     [same('a'), replacing(same('b'), 'a'), replacing(same('c'), 'a')],
     [overlaps('c')],
   ],
-  ['a chain without its middle', [same('a'), replacing(same('c'), 'b')], [overlaps('c')]],
+  ['an overlap across a chain with a missing link', [same('a'), replacing(same('c'), 'b')], [overlaps('c')]],
   [
-    'an overlap below many that are permitted',
+    'an overlap that is hidden among many permitted ones',
     [
       pool('x', ['192.0.2.0-192.0.2.9']),
       pool('y', ['192.0.2.9/32']),
@@ -84,34 +88,39 @@ const REFUSED: readonly (readonly [string, readonly KubeObject[], readonly strin
     [overlaps('y')],
   ],
   [
-    'an address twice in the old pool',
+    'a duplicate address in the old pool',
     [pool('a', ['192.0.2.1/32', '192.0.2.1/32']), replacing(same('b'), 'a')],
     ['IPAddressPool/a spec.addresses[1] poolOverlap'],
   ],
   [
-    'two that replace each other',
+    'two pools that replace each other',
     [replacing(same('a'), 'b'), replacing(same('b'), 'a')],
     [`IPAddressPool/a ${ANNOTATION}`, `IPAddressPool/b ${ANNOTATION}`, overlaps('b')],
   ],
   [
-    'three in a circle',
+    'a cycle of three peers',
     [replacing(peer('a', { peerPort: 1 }), 'b'), replacing(peer('b', { peerPort: 2 }), 'c'), replacing(peer('c'), 'a')],
     ['a', 'b', 'c'].map((name) => `BGPPeer/${name} ${ANNOTATION}`),
   ],
-  ['a list without end', [replacing(gateway, 'a,'.repeat(1001))], [`IPAddressPool/gateway ${ANNOTATION}`]],
-  ['a third peer', [peer('a'), replacing(peer('b'), 'a'), peer('c')], ['BGPPeer/c spec.peerAddress peersShareAddress']],
-  ['a peer does not replace a pool', [same('a'), same('b'), replacing(peer('b'), 'a')], [overlaps('b')]],
+  ['a value above the length limit', [replacing(gateway, 'a,'.repeat(1001))], [`IPAddressPool/gateway ${ANNOTATION}`]],
   [
-    'a route wider than the old pool, too',
+    'a conflict with a third peer',
+    [peer('a'), replacing(peer('b'), 'a'), peer('c')],
+    ['BGPPeer/c spec.peerAddress peersShareAddress'],
+  ],
+  ['a pool overlap when it is set on a peer', [same('a'), same('b'), replacing(peer('b'), 'a')], [overlaps('b')]],
+  [
+    'an aggregate that is also wider than the old pool',
     [same('a'), replacing(gateway, 'a'), bgp('x', { aggregationLength: 23 })],
     Array.from({ length: 2 }, () => 'BGPAdvertisement/x spec.aggregationLength aggregationExceedsPool'),
   ],
 ]
 for (const [name, objects, expected] of REFUSED) {
-  test(`replaces does not permit: ${name}`, () => assert.deepEqual(load(...objects).problems.map(summarize), expected))
+  test(`metallb.io/replaces does not permit ${name}`, () =>
+    assert.deepEqual(load(...objects).problems.map(summarize), expected))
 }
 
-test('replaces: each address belongs to the newest pool that has it, and to no other', () => {
+test('property: metallb.io/replaces assigns each address only to the newest pool that contains it', () => {
   const entry = fc.tuple(fc.nat(15), fc.nat(15)).map((ends) => ends.toSorted((a, b) => a - b))
   const property = fc.property(fc.array(entry, { minLength: 2, maxLength: 6 }), (ranges) => {
     const objects = ranges.map(([first, last], at) => {
@@ -130,7 +139,7 @@ test('replaces: each address belongs to the newest pool that has it, and to no o
   fc.assert(property, { numRuns: 50 })
 })
 
-test('replaces: an advertisement that names one of two pools means both, while they overlap', () => {
+test('metallb.io/replaces applies an advertisement for either pool to both while they overlap', () => {
   const ads = [l2('old', { ipAddressPools: ['lan'] }), bgp('new', { ipAddressPools: ['gateway'] })]
   const advertised = (old: KubeObject) => {
     const { l2ByPool, bgpByPool } = modelOf(old, replacing(gateway, 'lan'), ...ads)
@@ -140,7 +149,7 @@ test('replaces: an advertisement that names one of two pools means both, while t
   assert.deepEqual(advertised(pool('lan', ['192.0.2.0/25'])), ['lan', 'gateway'])
 })
 
-test('replaces: the route for a whole pool stays valid while a piece is split off', () => {
+test('metallb.io/replaces keeps the aggregate of a whole pool valid while a part is split off', () => {
   const { problems } = load(
     same('a'),
     replacing(gateway, 'a'),
@@ -149,14 +158,14 @@ test('replaces: the route for a whole pool stays valid while a piece is split of
   assert.deepEqual(problems, [])
 })
 
-/** [name, the spec of the new peer, the nodes of both, whom an advertisement for the old one goes to] */
+/** Each case is [name, spec of the new peer, nodes of both peers, peers that get an advertisement for the old peer]. */
 const PEERS: readonly (readonly [string, object, string, string])[] = [
-  ['a rename', {}, 'new: n1,n2; old: ', 'old,new'],
-  ['on one node', { nodeSelectors: [host('n2')] }, 'new: n2; old: n1', 'old,new'],
-  ['another router', { peerAddress: '192.0.2.253' }, 'new: n1,n2; old: n1,n2', 'old'],
+  ['moves all nodes to a renamed peer', {}, 'new: n1,n2; old: ', 'old,new'],
+  ['moves only the nodes that the new peer selects', { nodeSelectors: [host('n2')] }, 'new: n2; old: n1', 'old,new'],
+  ['has no effect for a peer with another address', { peerAddress: '192.0.2.253' }, 'new: n1,n2; old: n1,n2', 'old'],
 ]
 for (const [name, spec, nodes, told] of PEERS) {
-  test(`a peer replaces another: ${name}`, () => {
+  test(`metallb.io/replaces on a BGPPeer ${name}`, () => {
     const peers = [peer('old'), replacing(peer('new', spec), 'old')]
     const model = modelOf(...NODES, ...peers, lan, bgp('x', { peers: ['old'] }))
     assert.equal(model.peers.map((one) => `${one.name}: ${[...one.nodes].join()}`).join('; '), nodes)
@@ -164,7 +173,7 @@ for (const [name, spec, nodes, told] of PEERS) {
   })
 }
 
-test('a chain of peers: the last one has the nodes, and the routes for the first one', () => {
+test('metallb.io/replaces gives the last peer of a chain the nodes and the advertisements of the first', () => {
   const peers = [peer('a'), replacing(peer('b'), 'a'), replacing(peer('c'), 'b')]
   const model = modelOf(...NODES, ...peers, lan, bgp('x', { peers: ['a'] }))
   assert.deepEqual(

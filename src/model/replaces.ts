@@ -1,40 +1,56 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The annotation with which an IPAddressPool or a BGPPeer takes over from others of its kind. GitOps tools apply new
- * objects first and delete old ones later, so for a while both have the same addresses, or the same router.
+ * Implements the metallb.io/replaces annotation, with which an IPAddressPool or a BGPPeer takes over from other objects
+ * of its kind. GitOps tools apply new objects before they prune old ones, so both temporarily have the same addresses
+ * or the same router.
  */
 import { type KubeObject, REPLACES } from '../lib/object.ts'
 import type { Report } from './report.ts'
 import { list } from './wording.ts'
 
 const FIELD = `metadata.annotations["${REPLACES}"]`
-/** Limits the work for one object. A daemon does not keep much longer annotations (kube/trim.ts). */
+/**
+ * Maximum length of the replaces annotation in characters, which bounds the work per object. The controller and the
+ * speaker do not cache much longer annotations (kube/trim.ts).
+ */
 const MOST_CHARACTERS = 2000
 
 type Annotations = KubeObject['metadata']['annotations']
 
-/** What only a webhook knows. */
+/** Information that is available only while the admission webhook validates an object. */
 export type Admission = Readonly<{
-  /** The name of the object that somebody applies. */
+  /** Name of the object under admission. */
   name: string
-  /** Nodes with a speaker of MetalLB, which does not know the annotation. If there is one, nothing is replaced. */
+  /**
+   * Nodes that run an upstream MetalLB speaker, which does not support the annotation. If there are any, nothing is
+   * replaced.
+   */
   metallbNodes: readonly string[]
 }>
 
-/** The names in the annotation, separated by commas or spaces, without the object's own name. */
+/**
+ * Returns the names in an object's metallb.io/replaces annotation, which are separated by commas or spaces. The
+ * object's own name is omitted.
+ */
 export function replacedNames({ metadata }: KubeObject): readonly string[] {
   const text = metadata.annotations[REPLACES] ?? ''
   if (text.length > MOST_CHARACTERS) return []
   return text.split(/[\s,]+/).filter((name) => name !== '' && name !== metadata.name)
 }
 
-/** Which objects of one kind replace which. A name without an object has no effect: the annotation may stay for ever. */
+/**
+ * Records which objects of one kind replace which others. A name without an object has no effect, so the annotation may
+ * stay indefinitely.
+ */
 export class Replacements {
-  /** The names that each object replaces, also by way of others; objects that replace nothing are left out. */
+  /** Names that each object replaces, directly or transitively. Objects that replace nothing are omitted. */
   readonly #older = new Map<string, ReadonlySet<string>>()
   readonly #admission: Admission | undefined
 
-  /** Reports annotations that cannot be followed, and ignores them. */
+  /**
+   * Builds the graph from the objects' annotations. Annotations that are too long or form a cycle are reported and
+   * ignored.
+   */
   constructor(objects: readonly KubeObject[], report: Report, admission?: Admission) {
     this.#admission = admission
     const known = new Set(objects.map(({ metadata }) => metadata.name))
@@ -51,7 +67,7 @@ export class Replacements {
     if (admission?.metallbNodes.length) this.#older.clear()
   }
 
-  /** Each object that replaces another one, with that other one. `things` are the objects as they were read. */
+  /** Returns each pair of a replacing and a replaced object among the parsed `items`. */
   pairsOf<T extends Readonly<{ name: string }>>(things: readonly T[]): readonly Readonly<{ newer: T; older: T }>[] {
     const byName = new Map(things.map((thing) => [thing.name, thing]))
     return things.flatMap((newer) => {
@@ -60,17 +76,17 @@ export class Replacements {
     })
   }
 
-  /** How many objects replace others. */
+  /** Number of objects that replace other objects. */
   get size(): number {
     return this.#older.size
   }
 
-  /** Whether one of the two replaces the other one, so that they may overlap. */
+  /** Returns whether one of the two named objects replaces the other, so that they may overlap. */
   permits(a: string, b: string): boolean {
     return this.#older.get(a)?.has(b) === true || this.#older.get(b)?.has(a) === true
   }
 
-  /** The way out for objects that overlap, as the last clause of a message. */
+  /** Returns the remediation for overlapping objects, as the last clause of an error message. */
   advice(names: readonly string[]): string {
     const { name = '', metallbNodes = [] } = this.#admission ?? {}
     if (metallbNodes.length > 0)
@@ -81,7 +97,7 @@ export class Replacements {
     return `if ${name} replaces ${list(others)}, give ${name} the annotation ${REPLACES}: ${all}`
   }
 
-  /** The objects that this one replaces, those that they replace, and so on. */
+  /** Returns the names of all objects that this object replaces, directly or transitively. */
   #reachedFrom(name: string): ReadonlySet<string> {
     const reached = new Set(this.#older.get(name))
     for (const one of reached) for (const older of this.#older.get(one) ?? []) reached.add(older)
@@ -97,7 +113,7 @@ export class Replacements {
   }
 }
 
-/** Adds to each of `things` the names of those that `pairs` connect it with, sorted. */
+/** Returns the pools or peers with `overlapsWith` set to the sorted names of the objects that `pairs` links them to. */
 export function withPartners<T extends Partnered>(
   things: readonly T[],
   pairs: readonly Readonly<{ newer: T; older: T }>[],
@@ -110,10 +126,13 @@ export function withPartners<T extends Partnered>(
   })
 }
 
-/** A pool or a peer. `partners`: those that it overlaps, because one replaces the other; absent: there are none. */
+/**
+ * A pool or a BGP peer. `overlapsWith` names the objects that it overlaps because one replaces the other, and is absent
+ * if there are none.
+ */
 export type Partnered = Readonly<{ name: string; partners?: readonly string[] }>
 
-/** Of the annotations of an object of the configuration, those that the model reads. */
+/** Returns only those annotations of a configuration object that affect the configuration model. */
 export function readAnnotations({ [REPLACES]: names }: Annotations): Annotations {
   return names === undefined ? {} : { [REPLACES]: names }
 }

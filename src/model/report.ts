@@ -4,10 +4,13 @@ import { compareTexts } from '../lib/order.ts'
 import type { ObjectRef, Problem } from '../lib/problem.ts'
 import type { ModelCode } from './codes.ts'
 
-/** Reports problems of one object. `field` is its path as a user would write it, or '' if none fits. */
+/**
+ * Reports the configuration problems of one object. `field` is the path as a user would write it, or '' if no field
+ * applies.
+ */
 export type Reporter = Readonly<{
   error(code: ModelCode, field: string, message: string): void
-  /** An error that another object would resolve, which may still come. */
+  /** Reports an error that would be resolved by another object that may not have been created yet. */
   transient(code: ModelCode, field: string, message: string): void
   warning(code: ModelCode, field: string, message: string): void
 }>
@@ -17,7 +20,7 @@ export class Report {
   readonly #namespace: string
   readonly #problems: Problem[] = []
 
-  /** `namespace`: where the objects of a configuration are. */
+  /** Creates a collector for a configuration whose objects are in `namespace`. */
   constructor(namespace: string) {
     this.#namespace = namespace
   }
@@ -31,12 +34,12 @@ export class Report {
     return { error: add('error', false), transient: add('error', true), warning: add('warning', false) }
   }
 
-  /** Like `on`, for an object in the configuration's own namespace. */
+  /** Returns a reporter for the object of this kind and name in the configuration's namespace. */
   about(kind: string, name: string): Reporter {
     return this.on({ kind, namespace: this.#namespace, name })
   }
 
-  /** Sorted by object; for one object in the order in which they were found. */
+  /** Returns all problems sorted by object. The problems of one object are in the order in which they were found. */
   problems(): readonly Problem[] {
     return this.#problems.toSorted((a, b) => compareTexts(keyOfRef(a.object), keyOfRef(b.object)))
   }

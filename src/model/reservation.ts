@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * AddressReservations: the one place that remembers who has or had an address (docs/dev/decisions/0025-addresses-that-stay.md).
- * An administrator's object has a spec, and is a `Reservation`. The controller's own has only a status, and is an `AddressNote`.
+ * Parses AddressReservations, the only place that records which Service has or had an address
+ * (docs/dev/decisions/0025-addresses-that-stay.md). An object that an administrator creates has a spec and is a
+ * `Reservation`. An object that the controller creates has only a status and is a `AddressNote`.
  */
 import { formatIp, parseIp } from '../lib/ip.ts'
 import { isNote, type KubeObject, refOf } from '../lib/object.ts'
@@ -9,41 +10,54 @@ import type { Problem } from '../lib/problem.ts'
 import { type Fields, fieldAt, listAt, textAt } from '../lib/unchecked.ts'
 import { quote } from './wording.ts'
 
-/** The annotation with which a Service binds a reservation. */
+/** Service annotation that names the AddressReservation to bind. */
 export const BINDS = 'ipam.metallb.io/reservation'
 
+/** A parsed AddressReservation that an administrator created. */
 export type Reservation = Readonly<{
   name: string
-  /** Milliseconds since 1970. Of two reservations of one address or for one Service, the older one counts. */
+  /**
+   * Creation time in milliseconds since the Unix epoch. Of two reservations for the same address or Service, the older
+   * one takes effect.
+   */
   createdMs: number
-  /** '': the pool that has the addresses. */
+  /** spec.pool, or '' for whichever pool contains the addresses. */
   pool: string
-  /** Canonical text; empty until the controller has chosen addresses of `pool`. */
+  /** Reserved addresses in canonical form. Empty until the controller has chosen addresses from `pool`. */
   addresses: readonly string[]
   namespaces: readonly string[]
-  /** The Service that gets the addresses without an annotation; '': none. */
+  /** spec.service: the Service that gets the addresses without an annotation, or '' if unset. */
   service: string
-  /** The Service that gives them up for that one; '': none. */
+  /** spec.takeFrom: the Service from which the addresses are moved to spec.service, or '' if unset. */
   takeFrom: string
-  /** status.movedFrom and status.movedTo: the two Services of the last completed move, which never runs again. */
+  /** status.movedFrom and status.movedTo: the two Services of the last completed move, which is never repeated. */
   movedFrom: string
   movedTo: string
-  /** status.boundServices: the Services that got the addresses through this reservation, and still refer to it. */
+  /** status.boundServices: the Services that got the addresses through this reservation and still reference it. */
   boundServices: readonly string[]
-  /** What is wrong with the object by itself. Its addresses stay reserved, and no Service gets them. */
+  /**
+   * Validation error in the spec, or null. The addresses of an invalid reservation stay reserved, and no Service gets
+   * them.
+   */
   flaw: Readonly<{ field: string; message: string }> | null
 }>
 
-/** The addresses that a Service has or had. */
+/**
+ * Record of the addresses that a Service has or had, which the controller stores as an AddressReservation without a
+ * spec.
+ */
 export type AddressNote = Readonly<{
   service: string
   addresses: readonly string[]
-  /** `InUse`: the Service has them. `Kept`: they wait for it. `Remembered`: it gets them again if they are still free. */
+  /**
+   * `InUse` means that the Service has the addresses, `Kept` that they are retained for it, and `Remembered` that it
+   * gets them again if they are still free.
+   */
   state: 'InUse' | 'Kept' | 'Remembered'
-  /** When the state began, in milliseconds since 1970. */
+  /** Time at which the current state began, in milliseconds since the Unix epoch. */
   sinceMs: number
   keepMs: number
-  /** The terms on which it shares them (ipam/sharing.ts); all empty if it does not. */
+  /** Sharing parameters of the Service (ipam/sharing.ts). All are empty if it does not share its addresses. */
   sharingKey: string
   backendKey: string
   ports: readonly string[]
@@ -51,27 +65,30 @@ export type AddressNote = Readonly<{
 
 const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/
 
-/** The name of the object with the note about a Service (`namespace/name`). */
+/** Returns the name of the AddressReservation that stores the retention record of a Service (`namespace/name`). */
 export function noteName(service: string): string {
   return `service.${service.replace('/', '.')}`
 }
 
-/** Returns the namespace of a Service's key (`namespace/name`). */
+/** Returns the namespace part of a Service key (`namespace/name`). */
 export function parseNamespace(service: string): string {
   return service.slice(0, service.indexOf('/'))
 }
 
-/** The Service that a note of this name is about. */
+/** Returns the key of the Service that the retention record with this object name belongs to. */
 export function serviceOfNote(name: string): string {
   return name.split('.').slice(1).join('/')
 }
 
-/** Reads an administrator's object. Addresses that the controller has chosen come from its status. */
+/**
+ * Parses an AddressReservation that an administrator created. Addresses that the controller chose are read from its
+ * status.
+ */
 export function parseReservation(object: KubeObject): Reservation {
   const { metadata, spec, status } = object
   const given = textsAt(spec, 'addresses')
   const addresses = canonical(given.length > 0 ? given : textsAt(status, 'addresses'))
-  // The history is void when the administrator has replaced an address.
+  // The history no longer applies once the administrator has replaced an address.
   const isAboutThese = textsAt(status, 'addresses').every((address) => addresses.includes(address))
   return {
     ...parseHistory(isAboutThese ? status : {}),
@@ -86,7 +103,7 @@ export function parseReservation(object: KubeObject): Reservation {
   }
 }
 
-/** The fields of a reservation's status that record what has already happened. */
+/** Status fields of an AddressReservation that record completed moves and bindings. */
 export type ReservationHistory = Pick<Reservation, 'movedFrom' | 'movedTo' | 'boundServices'>
 
 /** Parses the history fields of an AddressReservation's status. Missing fields are returned as empty. */
@@ -118,7 +135,10 @@ function flawOf(spec: unknown): Reservation['flaw'] {
   return null
 }
 
-/** What is wrong with an AddressReservation by itself. `namespace` is where such objects count. */
+/**
+ * Validates an AddressReservation on its own, without other objects. `namespace` is the namespace in which reservations
+ * take effect.
+ */
 export function reservationProblems(object: KubeObject, namespace: string): readonly Problem[] {
   const ref = refOf(object)
   const error = (code: string, field: string, message: string): Problem[] => [
@@ -138,7 +158,10 @@ export function reservationProblems(object: KubeObject, namespace: string): read
   )
 }
 
-/** Reads the status of the controller's object of this name; null: it is no note. */
+/**
+ * Parses the status of the AddressReservation with this name as a retention record. Returns null if it is not a valid
+ * record.
+ */
 export function parseNote(name: string, status: unknown): AddressNote | null {
   const [service, state] = [serviceOfNote(name), textAt(status, 'state')]
   const [addresses, sinceMs] = [canonical(textsAt(status, 'addresses')), Date.parse(textAt(status, 'since'))]
@@ -157,10 +180,13 @@ export function parseNote(name: string, status: unknown): AddressNote | null {
   }
 }
 
-/** Later than any real time, and longer than any keepFor. The sum of two is still a date. */
+/**
+ * Upper bound in milliseconds for timestamps and retainFor periods. It exceeds any real value, and the sum of two is
+ * still a valid date.
+ */
 const LATEST_MS = 1e14
 
-/** The status that `parseNote` reads. */
+/** Serializes a retention record into the AddressReservation status that `parseNote` reads. */
 export function statusOfNote(note: AddressNote): Fields {
   const { service, addresses, state, sinceMs, keepMs, sharingKey, backendKey, ports } = note
   return {
@@ -176,7 +202,7 @@ export function statusOfNote(note: AddressNote): Fields {
   }
 }
 
-/** When a kept address becomes free, in RFC 3339 and whole seconds. */
+/** Returns the time at which a retained address becomes free, in RFC 3339 format with whole seconds. */
 export function untilOf({ sinceMs, keepMs }: AddressNote): string {
   return new Date(sinceMs + keepMs).toISOString().replace(/\.\d+/, '')
 }
@@ -185,7 +211,7 @@ function textsAt(section: unknown, field: string): readonly string[] {
   return listAt(section, field).filter((entry) => typeof entry === 'string')
 }
 
-/** The first valid address of each family, IPv4 first. */
+/** Returns the first valid address of each IP family in canonical form, IPv4 first. */
 function canonical(texts: readonly string[]): readonly string[] {
   const ips = texts.flatMap((text) => parseIp(text) ?? [])
   return ['ipv4', 'ipv6'].flatMap((wanted) => ips.find(({ family }) => family === wanted) ?? []).map(formatIp)

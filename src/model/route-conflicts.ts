@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The peers that advertisements are checked against. */
+/** The peers and nodes against which BGPAdvertisements are validated. */
 import type { Family } from '../lib/ip.ts'
 import { type Range, widestIn } from '../lib/prefix.ts'
 import type { AttachedAdvertisement, BgpAdvertisement } from './advertisement.ts'
@@ -15,6 +15,10 @@ type Context = Readonly<{
   report: Report
 }>
 
+/**
+ * Reports BGPAdvertisements whose asPrepend, localPref or IPv6 pools are incompatible with the peers that they apply
+ * to.
+ */
 export function reportRouteConflicts(
   attachments: readonly AttachedAdvertisement<BgpAdvertisement>[],
   context: Context,
@@ -25,7 +29,7 @@ export function reportRouteConflicts(
     const reached = named.filter((peer) => shareNode(peer.nodes, advertisement.nodes, context.nodes))
     checkPrepend(advertisement, reached, reporter)
     checkLocalPref(advertisement, reached, reporter)
-    // Like MetalLB, this does not check whether they share a node.
+    // Like MetalLB, this check ignores whether the peer and the advertisement share a node.
     checkEcho(
       pools,
       named.filter(({ bfd }) => bfd?.echoMode),
@@ -34,7 +38,7 @@ export function reportRouteConflicts(
   }
 }
 
-/** RFC 4271 §9.1.2: a router drops routes that have its own AS in their path. */
+/** Reports prepending a peer's ASN, because a router drops routes with its own AS in the path (RFC 4271 §9.1.2). */
 function checkPrepend({ asPrepend }: BgpAdvertisement, peers: readonly Peer[], reporter: Reporter): void {
   const asn = asPrepend?.asn
   const refusing = peers.filter((peer) => !isInternal(peer) && peer.remoteAs === asn)
@@ -46,7 +50,10 @@ function checkPrepend({ asPrepend }: BgpAdvertisement, peers: readonly Peer[], r
   reporter.error('prependsPeerAsn', 'spec.asPrepend.asn', message)
 }
 
-/** RFC 4271 §5.1.5: LOCAL_PREF is not sent to external peers. */
+/**
+ * Warns about a localPref on an advertisement without iBGP peers, because LOCAL_PREF is not sent to external peers (RFC
+ * 4271 §5.1.5).
+ */
 function checkLocalPref({ localPref }: BgpAdvertisement, peers: readonly Peer[], reporter: Reporter): void {
   if (localPref === null || peers.length === 0 || peers.some(isInternal)) return
   const names = list(peers.map(({ name }) => name))
@@ -68,12 +75,13 @@ function checkEcho(pools: readonly Pool[], peers: readonly Peer[], reporter: Rep
 
 const KEYS = { ipv4: 'aggregationLength', ipv6: 'aggregationLengthV6' } as const
 
-/** How many pools are reported for one length. A thousand pools may be too narrow for it. */
+/** Maximum number of pools reported for one aggregation length. A thousand pools may be too narrow for it. */
 const MOST_NAMED = 4
 
 /**
- * Reports advertisements whose prefixes reach beyond a pool and would attract the traffic of others. For a range it is
- * enough that one of its prefixes is as wide as the aggregate, as in MetalLB.
+ * Reports BGPAdvertisements whose aggregate prefixes extend beyond a pool and would attract traffic for other
+ * addresses. For an address range, it is sufficient that one of its prefixes is as wide as the aggregate, as in
+ * MetalLB.
  */
 export function reportAggregation(
   attachments: readonly AttachedAdvertisement<BgpAdvertisement>[],
@@ -91,7 +99,10 @@ export function reportAggregation(
   }
 }
 
-/** The pool without its entries inside a wide enough entry of a partner: a piece split off a /24 may stay in its route. */
+/**
+ * Returns the pool without the blocks that lie inside a sufficiently wide block of a pool that it overlaps through
+ * metallb.io/replaces. A part that is split off a /24 may stay in the route for that /24.
+ */
 function ownPart(pool: Pool, pools: readonly Pool[], length: number): Pool {
   const { partners, blocks } = pool
   if (!partners) return pool
@@ -102,7 +113,10 @@ function ownPart(pool: Pool, pools: readonly Pool[], length: number): Pool {
   return { ...pool, blocks: blocks.filter(({ range }) => !isCovered(range)) }
 }
 
-/** What is wrong with announcing the pool in prefixes of `length` bits, shown by its narrowest entry; null: nothing. */
+/**
+ * Returns an error message, citing the pool's narrowest entry, if prefixes of `length` bits would extend beyond the
+ * pool. Returns null otherwise.
+ */
 function flawOf(length: number, family: Family, pool: Pool): string | null {
   const narrowest = pool.blocks
     .filter(({ range }) => range.family === family)

@@ -10,7 +10,7 @@ import type { L2AdvertisementSpec } from './resources.generated.ts'
 import { matchesAny, type Selector } from './selector.ts'
 import { alternatives, shorten } from './wording.ts'
 
-/** The names of the nodes that match; without selectors, all nodes. */
+/** Returns the names of the nodes that match any of the selectors, or of all nodes if there are no selectors. */
 export function selectNodes(selectors: readonly Selector[], nodes: ReadonlyMap<string, Node>): ReadonlySet<string> {
   const names = new Set<string>()
   for (const { name, labels } of nodes.values()) if (matchesAny(selectors, labels)) names.add(name)
@@ -19,7 +19,10 @@ export function selectNodes(selectors: readonly Selector[], nodes: ReadonlyMap<s
 
 type PoolChoice = Pick<L2AdvertisementSpec, 'ipAddressPools' | 'ipAddressPoolSelectors'>
 
-/** The pools that an advertisement applies to, by name or by label; all pools if it has neither names nor selectors. */
+/**
+ * Returns the pools that an advertisement selects by name or by label, or all pools if it has neither names nor
+ * selectors.
+ */
 export function selectPools(spec: PoolChoice, pools: readonly Pool[], reporter: Reporter): readonly Pool[] {
   const names = readNames(spec.ipAddressPools, 'spec.ipAddressPools', reporter)
   const selectors = parseSelectors(spec.ipAddressPoolSelectors, 'spec.ipAddressPoolSelectors', reporter)
@@ -30,20 +33,20 @@ export function selectPools(spec: PoolChoice, pools: readonly Pool[], reporter: 
   return pools.filter(({ name, labels }) => named.has(name) || (selectors.length > 0 && matchesAny(selectors, labels)))
 }
 
-/** The names, and those of the pools or peers that they also mean while one replaces the other. */
+/** Returns the given names plus those of the pools or peers that overlap them through metallb.io/replaces. */
 export function withPartnersOf(names: readonly string[], things: readonly Partnered[]): ReadonlySet<string> {
   const named = new Set(names)
   return named.union(new Set(things.flatMap(({ name, partners = [] }) => (named.has(name) ? partners : []))))
 }
 
-/** Reads a list of names, and reports duplicates. */
+/** Returns a list of names from a spec, and reports duplicates. */
 export function readNames(given: readonly string[] | undefined, field: string, reporter: Reporter): readonly string[] {
   const names = given ?? []
   reportDuplicates(names, field, { reporter, what: 'this name' })
   return names
 }
 
-/** Warns of unknown names: they are ignored, which is rarely intended. */
+/** Warns about references to unknown pools or peers. They are ignored, which is rarely intended. */
 export function reportUnknown(
   names: readonly string[],
   known: ReadonlySet<string>,

@@ -11,27 +11,27 @@ const is = (key: string, operator: Requirement['operator'], ...values: string[])
 })
 
 const CASES: readonly (readonly [string, readonly Requirement[], boolean])[] = [
-  ['nothing required', [], true],
-  ['one of the values', [is('zone', 'In', 'b', 'a')], true],
-  ['none of the values', [is('zone', 'In', 'b')], false],
-  ['In, but absent', [is('rack', 'In', 'a')], false],
-  ['In, inherited', [is('constructor', 'In', 'a')], false],
-  ['In, with the empty value', [is('empty', 'In', '')], true],
+  ['matchesSelector accepts an empty selector', [], true],
+  ['matchesSelector accepts In with a listed value', [is('zone', 'In', 'b', 'a')], true],
+  ['matchesSelector rejects In with an unlisted value', [is('zone', 'In', 'b')], false],
+  ['matchesSelector rejects In for a missing label', [is('rack', 'In', 'a')], false],
+  ['matchesSelector rejects In for an inherited property', [is('constructor', 'In', 'a')], false],
+  ['matchesSelector accepts In with an empty value', [is('empty', 'In', '')], true],
   ['NotIn', [is('zone', 'NotIn', 'b')], true],
-  ['NotIn, but there', [is('zone', 'NotIn', 'a')], false],
-  ['NotIn, absent', [is('rack', 'NotIn', 'a')], true],
+  ['matchesSelector rejects NotIn with a listed value', [is('zone', 'NotIn', 'a')], false],
+  ['matchesSelector accepts NotIn for a missing label', [is('rack', 'NotIn', 'a')], true],
   ['Exists', [is('empty', 'Exists')], true],
-  ['Exists, but absent', [is('rack', 'Exists')], false],
-  ['Exists, inherited', [is('toString', 'Exists')], false],
+  ['matchesSelector rejects Exists for a missing label', [is('rack', 'Exists')], false],
+  ['matchesSelector rejects Exists for an inherited property', [is('toString', 'Exists')], false],
   ['DoesNotExist', [is('rack', 'DoesNotExist')], true],
-  ['DoesNotExist, but there', [is('zone', 'DoesNotExist')], false],
-  ['all have to hold', [is('zone', 'In', 'a'), is('rack', 'Exists')], false],
+  ['matchesSelector rejects DoesNotExist for a present label', [is('zone', 'DoesNotExist')], false],
+  ['matchesSelector requires all requirements to match', [is('zone', 'In', 'a'), is('rack', 'Exists')], false],
 ]
 for (const [name, requirements, expected] of CASES) {
   test(name, () => assert.equal(matches({ requirements }, LABELS), expected))
 }
 
-test('of several selectors one is enough, and none at all is no restriction', () => {
+test('matchesAnySelector accepts one matching selector or an empty list', () => {
   const other = { requirements: [is('zone', 'In', 'b')] }
   assert.equal(matchesAny([], LABELS), true)
   assert.equal(matchesAny([other], LABELS), false)

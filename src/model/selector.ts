@@ -7,17 +7,22 @@ export type Requirement = Readonly<{
   values: readonly string[]
 }>
 
-/** A LabelSelector; matchLabels become `In` requirements with one value. Without requirements it matches everything. */
+/**
+ * A parsed LabelSelector, in which matchLabels are `In` requirements with one value. Without requirements it matches
+ * everything.
+ */
 export type Selector = Readonly<{ requirements: readonly Requirement[] }>
 
 export const EVERYTHING: Selector = { requirements: [] }
 
-/** Whether labels meet every requirement. */
+/** Returns whether the labels satisfy every requirement of the selector. */
 export function matches(selector: Selector, labels: Labels): boolean {
   return selector.requirements.every((requirement) => satisfies(requirement, labels))
 }
 
-/** Whether any of the selectors matches, as everywhere in metallb.io. An empty list is no restriction. */
+/**
+ * Returns whether the labels match any of the selectors. An empty list matches everything, as everywhere in metallb.io.
+ */
 export function matchesAny(selectors: readonly Selector[], labels: Labels): boolean {
   return selectors.length === 0 || selectors.some((selector) => matches(selector, labels))
 }

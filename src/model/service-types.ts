@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Types of a parsed Kubernetes Service. `parseService` in service.ts creates these values. */
+/** Defines the types of a parsed Kubernetes Service. `parseService` in service.ts creates these values. */
 import type { Family } from '../lib/ip.ts'
 import type { LimitedField } from '../lib/object-limits.ts'
 import type { Labels } from './selector.ts'
@@ -41,7 +41,7 @@ export type Service = AnnouncedService &
   Readonly<{
     /** metadata.creationTimestamp in milliseconds since the Unix epoch; 0 (the oldest) if it is missing. */
     createdMs: number
-    /** metadata.resourceVersion, used to tell which Service changed last; '' in hand-written manifests. */
+    /** metadata.resourceVersion, used to determine which Service changed last; '' in hand-written manifests. */
     version: string
     ipFamilyPolicy: 'SingleStack' | 'PreferDualStack' | 'RequireDualStack'
     /** spec.ipFamilies as written; the first one is the primary family. */

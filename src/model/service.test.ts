@@ -22,7 +22,7 @@ function parsed(spec: unknown, fillDefaults = true): Service {
   return result.service
 }
 
-test('a Service as an API server shows it', () => {
+test('parseService parses a Service as the API server returns it', () => {
   const spec = {
     type: 'LoadBalancer',
     clusterIP: '10.96.0.1',
@@ -65,11 +65,11 @@ test('a Service as an API server shows it', () => {
   })
 })
 
-test('a healthCheckNodePort of 0 is none, as for the API server', () => {
+test('parseService treats a healthCheckNodePort of 0 as unset', () => {
   assert.equal(parsed({ healthCheckNodePort: 0 }).healthCheckNodePort, null)
 })
 
-test('what is not said has its default', () => {
+test('parseService applies defaults to unset fields', () => {
   const service = parsed(undefined, false)
   assert.deepEqual(
     [service.type, service.externalTrafficPolicy, service.ipFamilyPolicy, service.loadBalancerClass, service.createdMs],
@@ -80,51 +80,51 @@ test('what is not said has its default', () => {
   assert.equal(parsed({ selector: null, type: '' }).type, 'ClusterIP')
 })
 
-/** Cluster families: from a file, and in a cluster. */
+/** Each case expects the cluster IP families for a Service from a file, and for a Service from the API server. */
 const FAMILIES: readonly (readonly [string, object, readonly string[], readonly string[]])[] = [
-  ['nothing said', {}, ['ipv4'], []],
-  ['both required', { ipFamilyPolicy: 'RequireDualStack' }, ['ipv4', 'ipv6'], []],
-  ['both preferred', { ipFamilyPolicy: 'PreferDualStack' }, ['ipv4'], []],
+  ['an empty spec', {}, ['ipv4'], []],
+  ['RequireDualStack only', { ipFamilyPolicy: 'RequireDualStack' }, ['ipv4', 'ipv6'], []],
+  ['PreferDualStack only', { ipFamilyPolicy: 'PreferDualStack' }, ['ipv4'], []],
   ['families', { ipFamilies: ['IPv6'] }, ['ipv6'], []],
-  ['families in their order', { ipFamilies: ['IPv6', 'IPv4'] }, ['ipv6', 'ipv4'], []],
-  ['cluster IPs', { clusterIPs: ['fd00::1', '10.0.0.1'] }, ['ipv6', 'ipv4'], ['ipv6', 'ipv4']],
+  ['ipFamilies keep their order', { ipFamilies: ['IPv6', 'IPv4'] }, ['ipv6', 'ipv4'], []],
+  ['clusterIPs keep their order', { clusterIPs: ['fd00::1', '10.0.0.1'] }, ['ipv6', 'ipv4'], ['ipv6', 'ipv4']],
   [
-    'one family, both required: the other one comes second',
+    'RequireDualStack with one family adds the other one second',
     { ipFamilies: ['IPv6'], ipFamilyPolicy: 'RequireDualStack' },
     ['ipv6', 'ipv4'],
     [],
   ],
-  ['one family, both preferred', { ipFamilies: ['IPv6'], ipFamilyPolicy: 'PreferDualStack' }, ['ipv6'], []],
+  ['PreferDualStack with one family', { ipFamilies: ['IPv6'], ipFamilyPolicy: 'PreferDualStack' }, ['ipv6'], []],
   [
-    'one cluster IP, both required',
+    'RequireDualStack with one cluster IP',
     { clusterIPs: ['10.0.0.1'], ipFamilyPolicy: 'RequireDualStack' },
     ['ipv4'],
     ['ipv4'],
   ],
-  ['the singular clusterIP', { clusterIP: 'fd00::1' }, ['ipv6'], ['ipv6']],
+  ['the singular clusterIP field', { clusterIP: 'fd00::1' }, ['ipv6'], ['ipv6']],
   [
-    'families before cluster IPs',
+    'ipFamilies override clusterIPs in a file',
     { ipFamilies: ['IPv4', 'IPv6'], clusterIPs: ['10.0.0.1'] },
     ['ipv4', 'ipv6'],
     ['ipv4'],
   ],
   ['headless', { clusterIP: 'None', ipFamilies: ['IPv4'] }, [], []],
-  ['headless in the plural', { clusterIPs: ['None'] }, [], []],
+  ['headless through clusterIPs', { clusterIPs: ['None'] }, [], []],
 ]
 for (const [name, spec, fromFile, inCluster] of FAMILIES) {
-  test(`cluster families: ${name}`, () => {
+  test(`parseService derives the cluster IP families: ${name}`, () => {
     assert.deepEqual(parsed(spec).clusterFamilies, fromFile)
     assert.deepEqual(parsed(spec, false).clusterFamilies, inCluster)
     assert.equal(parsed(spec).headless, name.startsWith('headless'))
   })
 }
 
-test('two families without a policy mean that both are required, as Kubernetes infers it', () => {
+test('parseService infers RequireDualStack from two IP families, as Kubernetes does', () => {
   assert.equal(parsed({ ipFamilies: ['IPv4', 'IPv6'] }).ipFamilyPolicy, 'RequireDualStack')
   assert.equal(parsed({ clusterIPs: ['10.0.0.1', 'fd00::1'] }, false).ipFamilyPolicy, 'RequireDualStack')
 })
 
-/** Each field with a value of a wrong type, and the field in the expected problem. */
+/** Each case is a spec and a status with one invalid field, and the path of that field. */
 const WRONG: readonly (readonly [unknown, unknown, string])[] = [
   ['x', {}, 'spec'],
   [[], {}, 'spec'],
@@ -159,7 +159,7 @@ const WRONG: readonly (readonly [unknown, unknown, string])[] = [
   [{}, { loadBalancer: { ingress: [{ ip: 1 }] } }, 'status.loadBalancer.ingress[0].ip'],
 ]
 for (const [spec, status, field] of WRONG) {
-  test(`unreadable: ${JSON.stringify({ spec, status })}`, () => {
+  test(`parseService rejects ${JSON.stringify({ spec, status })}`, () => {
     const result = parseService(object(spec, status), { fillDefaults: true })
     assert.ok(!result.ok)
     assert.deepEqual(
@@ -170,7 +170,7 @@ for (const [spec, status, field] of WRONG) {
   })
 }
 
-test('a speaker keeps what decides announcements, and every new field and annotation of ours', () => {
+test('trimServiceForSpeaker keeps announcement fields, unknown fields and unknown MetalLB annotations', () => {
   const spec = {
     type: 'LoadBalancer',
     loadBalancerClass: 'a',
@@ -189,17 +189,17 @@ test('a speaker keeps what decides announcements, and every new field and annota
   assert.deepEqual(keptBySpeaker(whole), object(spec, status, { annotations }))
 })
 
-test('for connections, a speaker keeps the first 100 ports of TCP', () => {
+test('trimServiceForSpeaker keeps the first 100 TCP ports for connection forwarding', () => {
   const ports = Array.from({ length: 1000 }, (_, at) => ({ port: at + 1, ...(at < 5 && { protocol: 'UDP' }) }))
   assert.deepEqual(keptBySpeaker(object({ ports }), { keepsPorts: true }).spec, { ports: ports.slice(5, 105) })
 })
 
-test('what is inherited does not count', () => {
+test('parseService ignores inherited properties', () => {
   const spec: unknown = JSON.parse('{"__proto__": {"type": "LoadBalancer"}, "selector": {"__proto__": "x"}}')
   assert.equal(parsed(spec).type, 'ClusterIP')
 })
 
-/** --lb-class, class of the Service, whether it is ours. */
+/** Each case is the value of --lb-class, the class of the Service, and whether the Service is handled. */
 const CLASSES: readonly (readonly [readonly string[], string | undefined, boolean])[] = [
   [[], undefined, true],
   [[], 'metallb.io/internal', true],
@@ -214,34 +214,38 @@ const CLASSES: readonly (readonly [readonly string[], string | undefined, boolea
   [['a'], 'metallb.io/internal', false],
 ]
 for (const [classes, loadBalancerClass, expected] of CLASSES) {
-  test(`--lb-class ${classes.join(',') || 'unset'}, class ${loadBalancerClass ?? 'unset'}: ${expected ? 'ours' : 'not ours'}`, () => {
+  test(`isHandledClass with --lb-class ${classes.join(',') || 'unset'} treats class ${loadBalancerClass ?? 'unset'} as ${expected ? 'ours' : 'foreign'}`, () => {
     assert.equal(handles(classes, parsed({ loadBalancerClass })), expected)
   })
 }
 
-/** Annotations, and the value of address-pool. */
+/** Each case has the annotations and the expected value of address-pool. */
 const ANNOTATIONS: readonly (readonly [string, Record<string, string>, string | undefined])[] = [
-  ['neither key', {}, undefined],
-  ['the current key', { 'metallb.io/address-pool': 'a' }, 'a'],
-  ['the older key', { 'metallb.universe.tf/address-pool': 'b' }, 'b'],
-  ['both: the current one', { 'metallb.universe.tf/address-pool': 'b', 'metallb.io/address-pool': 'a' }, 'a'],
-  ['both, the current one empty', { 'metallb.universe.tf/address-pool': 'b', 'metallb.io/address-pool': '' }, ''],
+  ['returns undefined without either key', {}, undefined],
+  ['reads the current key', { 'metallb.io/address-pool': 'a' }, 'a'],
+  ['reads the legacy key', { 'metallb.universe.tf/address-pool': 'b' }, 'b'],
+  ['prefers the current key', { 'metallb.universe.tf/address-pool': 'b', 'metallb.io/address-pool': 'a' }, 'a'],
+  [
+    'prefers the current key even if it is empty',
+    { 'metallb.universe.tf/address-pool': 'b', 'metallb.io/address-pool': '' },
+    '',
+  ],
 ]
 for (const [name, annotations, expected] of ANNOTATIONS) {
-  test(`annotation: ${name}`, () => {
+  test(`getAnnotation ${name}`, () => {
     assert.equal(annotation({ annotations }, 'address-pool'), expected)
     assert.equal(hasAnnotation({ annotations }, 'address-pool'), expected !== undefined)
   })
 }
 
-test('10,000 Services are read in well under 300 ms', () => {
+test('parseService parses 10,000 Services in under 300 ms', () => {
   const one = object({
     type: 'LoadBalancer',
     clusterIPs: ['10.96.0.1'],
     selector: { app: 'web' },
     ports: [{ port: 80, protocol: 'TCP' }],
   })
-  // Processor time, which excludes other processes; but they slow down ours, so the best of five rounds counts.
+  // Measure CPU time, which excludes other processes. They still slow this one down, so use the best of five rounds.
   const rounds = [1, 2, 3, 4, 5].map(() => {
     const before = process.threadCpuUsage()
     for (let i = 0; i < 10_000; i++) parseService(one, { fillDefaults: false })

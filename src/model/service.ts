@@ -22,8 +22,9 @@ const POLICIES = ['SingleStack', 'PreferDualStack', 'RequireDualStack'] as const
 const NO_ADDRESSES: readonly string[] = Object.freeze([])
 
 /**
- * Reads a Service. `fillDefaults`: it comes from a file, so the defaults of the API server are added (cluster IPs of
- * its families). Otherwise a Service without cluster IPs has none yet.
+ * Parses a Kubernetes Service, or returns its field errors. Set `fillDefaults` for a Service from a file, to add the
+ * cluster IP families that the API server would default. Otherwise a Service without cluster IPs is treated as not
+ * having any yet.
  */
 export function parseService(object: KubeObject, { fillDefaults }: { fillDefaults: boolean }): ParsedService {
   const { metadata } = object
@@ -63,7 +64,7 @@ export function parseService(object: KubeObject, { fillDefaults }: { fillDefault
   return flaws.problems.length === 0 ? { ok: true, service } : { ok: false, problems: flaws.problems }
 }
 
-/** Annotations of ours that only the controller reads. */
+/** MetalLB annotations that only the controller reads. */
 const CONTROLLER_ANNOTATIONS: ReadonlySet<string> = new Set([WRITTEN, 'address-pool', 'loadBalancerIPs'])
 /** Fields of spec and status that only the controller reads. */
 const CONTROLLER_FIELDS: ReadonlySet<string> = new Set(
@@ -74,9 +75,8 @@ const CONTROLLER_FIELDS: ReadonlySet<string> = new Set(
 )
 
 /**
- * The part of a Service that a speaker keeps, in memory and for a restart without an API server. Every node has every
- * Service of the cluster, so fields that only the controller reads are removed, and so are annotations that are not
- * ours.
+ * Returns the part of a Service that a speaker caches, both in memory and for a restart without the API server. Every
+ * node caches every Service, so this removes the fields that only the controller reads and all third-party annotations.
  */
 export function keptBySpeaker(object: KubeObject, { keepsPorts = false } = {}): KubeObject {
   const { metadata, spec, status } = object
@@ -92,16 +92,22 @@ export function keptBySpeaker(object: KubeObject, { keepsPorts = false } = {}): 
   }
 }
 
-/** The fields of a spec that only connection forwarding reads. */
+/** Returns the fields of a Service spec that only connection forwarding reads. */
 function selectForwardingFields(spec: unknown): object {
   const ranges = listAt(spec, 'loadBalancerSourceRanges')
   return { ports: keptPorts(listAt(spec, 'ports')), ...(ranges.length > 0 && { loadBalancerSourceRanges: ranges }) }
 }
 
-/** Each port is an entry in the kernel of each node, and a tenant can give one Service 20,000 ports. */
+/**
+ * Maximum number of ports per Service for connection forwarding. Each port is a kernel entry on every node, and a
+ * tenant can give one Service 20,000 ports.
+ */
 export const MOST_KEPT_PORTS = 100
 
-/** The ports whose open connections are kept: the first MOST_KEPT_PORTS of TCP. Takes them checked or unchecked. */
+/**
+ * Returns the ports whose established connections are forwarded: the first `MOST_KEPT_PORTS` TCP ports. Accepts parsed
+ * or unstructured ports.
+ */
 export function keptPorts<Port>(ports: readonly Port[]): readonly Port[] {
   return ports.filter((port) => (textAt(port, 'protocol') || 'TCP') === 'TCP').slice(0, MOST_KEPT_PORTS)
 }
@@ -112,12 +118,12 @@ function announcedPart(section: unknown): object {
   return Object.fromEntries(Object.entries(fieldsOf(section)).filter(([field]) => !CONTROLLER_FIELDS.has(field)))
 }
 
-/** In a list of classes, this word stands for Services without a class. */
+/** Placeholder in a list of load balancer classes for Services without a loadBalancerClass. */
 export const NO_CLASS = 'none'
 
 /**
- * Whether this Service is ours to handle. `classes` are those of --lb-class. Without any, Services with no class and
- * with a class under metallb.io/ are ours.
+ * Returns whether this load balancer handles the Service's loadBalancerClass. `classes` is the value of --lb-class. If
+ * it is empty, Services without a class or with a class under metallb.io/ are handled.
  */
 export function handles(classes: readonly string[], { loadBalancerClass }: AnnouncedService): boolean {
   if (classes.length > 0) return classes.includes(loadBalancerClass ?? NO_CLASS)
@@ -125,9 +131,10 @@ export function handles(classes: readonly string[], { loadBalancerClass }: Annou
 }
 
 /**
- * A Service that is not ours, with those of its addresses that speakers announce: the ones in the first pool that lists
- * its class in announceClasses. Null if it has none. An address that `isOurs` (canonical text) is left out: else a tenant's
- * Gateway could make a second node answer for the address of another Service, or take a reserved or retained one.
+ * Returns a foreign-class Service reduced to the addresses that speakers announce: those in the first pool that lists
+ * its class in announceClasses. Returns null if there are none. Addresses for which `isProtected` (called with the
+ * canonical form) returns true are omitted; otherwise a tenant's Gateway could make a second node announce another
+ * Service's address, or take a reserved or retained one.
  */
 export function listedPart<One extends AnnouncedService>(
   service: One,
@@ -142,7 +149,7 @@ export function listedPart<One extends AnnouncedService>(
   return listing ? { ...service, ingress: service.ingress.filter((_, at) => placed[at] === listing) } : null
 }
 
-/** The class of a Service in a sentence: `class example.com/lb`, or `no class`. */
+/** Describes a Service's loadBalancerClass for a message: `class example.com/lb`, or `no class`. */
 export function classOf({ loadBalancerClass }: AnnouncedService): string {
   return loadBalancerClass === null ? 'no class' : `class ${quote(loadBalancerClass)}`
 }

@@ -11,7 +11,7 @@ const LISTS: readonly (readonly [readonly string[], string])[] = [
   [['a', 'b', 'c', 'd', 'e'], 'a, b, c and 2 more'],
 ]
 for (const [names, expected] of LISTS) {
-  test(`a list of ${names.length}`, () => assert.equal(list(names), expected))
+  test(`formatList formats a list of ${names.length} names`, () => assert.equal(list(names), expected))
 }
 
 const CLAUSES: readonly (readonly [readonly string[], string, string])[] = [
@@ -21,7 +21,8 @@ const CLAUSES: readonly (readonly [readonly string[], string, string])[] = [
   [['a', 'b', 'c', 'd', 'e'], '; ', 'a; b; c; 2 more'],
 ]
 for (const [clauses, joiner, expected] of CLAUSES) {
-  test(`${clauses.length} clauses joined by "${joiner}"`, () => assert.equal(join(clauses, joiner), expected))
+  test(`joinClauses joins ${clauses.length} clauses with "${joiner}"`, () =>
+    assert.equal(join(clauses, joiner), expected))
 }
 
 const ALTERNATIVES: readonly (readonly [string, readonly string[], string])[] = [
@@ -34,17 +35,17 @@ const ALTERNATIVES: readonly (readonly [string, readonly string[], string])[] = 
   ['x', [], 'there are no peers, create one'],
 ]
 for (const [name, known, expected] of ALTERNATIVES) {
-  test(`instead of ${name}, given ${known.join(', ') || 'nothing'}`, () => {
+  test(`suggestAlternatives returns a hint for ${name} given ${known.join(', ') || 'nothing'}`, () => {
     assert.equal(alternatives(name, known, 'peers'), expected)
   })
 }
 
-test("a user's text stays on one line and short", () => {
+test('quote escapes line breaks and truncates long input', () => {
   assert.equal(quote('a\n"b'), '"a\\n\\"b"')
   assert.ok(quote('x'.repeat(10_000)).length < 70)
 })
 
-test('a name stands as it is, and what is too long for one is cut', () => {
+test('formatList keeps a name of maximum length and truncates a longer one', () => {
   const longest = 'a'.repeat(253)
   assert.equal(list([longest]), longest)
   assert.ok(list(['x'.repeat(10_000), 'b']).length < 80)

@@ -24,7 +24,7 @@ const address = fc.oneof(
   fc.integer({ min: 0, max: 0xffff_ffff }),
 )
 
-test('property: up to 256 addresses, the filter passes a frame exactly if its target or sender is claimed', () => {
+test('ARP socket filter passes exactly the frames whose target or sender is claimed, for up to 256 addresses', () => {
   fc.assert(
     fc.property(fc.array(address, { maxLength: 256 }), fc.array(address, { maxLength: 20 }), (claimed, others) => {
       const ips = sorted(claimed)
@@ -38,7 +38,7 @@ test('property: up to 256 addresses, the filter passes a frame exactly if its ta
   )
 })
 
-test('property: above the limit, exactly the frames under a covering prefix pass, so none that is claimed is lost', () => {
+test('ARP socket filter passes exactly the frames within a covering prefix when the addresses exceed the limit', () => {
   fc.assert(
     fc.property(
       fc.array(address, { minLength: 1 }),
@@ -59,16 +59,16 @@ test('property: above the limit, exactly the frames under a covering prefix pass
 
 const row = (count: number, step: number) => Uint32Array.from({ length: count }, (_, i) => 0x0a00_0000 + i * step)
 const COVERS: [string, Uint32Array, number, number, number][] = [
-  ['nothing claimed', row(0, 1), 256, 32, 0],
-  ['as many as fit are exact', row(256, 7), 256, 32, 256],
-  ['one more takes a shorter prefix', row(257, 1), 256, 31, 129],
-  ['10,000 in a row', row(10_000, 1), 256, 26, 157],
-  ['limit 1: one prefix over all', row(10, 1), 1, 28, 1],
-  ['limit 0: everything', row(10, 1), 0, 0, 1],
-  ['all of IPv4 under one bit', Uint32Array.of(0, 0xffff_ffff), 1, 0, 1],
+  ['no addresses', row(0, 1), 256, 32, 0],
+  ['exactly as many addresses as the limit', row(256, 7), 256, 32, 256],
+  ['one address more than the limit', row(257, 1), 256, 31, 129],
+  ['10,000 consecutive addresses', row(10_000, 1), 256, 26, 157],
+  ['a limit of 1', row(10, 1), 1, 28, 1],
+  ['a limit of 0', row(10, 1), 0, 0, 1],
+  ['the lowest and highest IPv4 address with a limit of 1', Uint32Array.of(0, 0xffff_ffff), 1, 0, 1],
 ]
 for (const [name, ips, limit, prefixBits, count] of COVERS) {
-  test(`cover: ${name}: ${count} of /${prefixBits}`, () => {
+  test(`computePrefixCover returns ${count} prefixes of length ${prefixBits} for ${name}`, () => {
     const { prefixBits: bits, values } = cover(ips, limit)
     assert.deepEqual([bits, values.length], [prefixBits, count])
   })
@@ -78,7 +78,7 @@ const ARP_FRAMES: [string, string, boolean][] = [
   ['an IPv4 packet', `ffffffffffff 020000000001 0800 ${'c6336401'.repeat(10)}`, false],
   ['a frame with a VLAN tag', `ffffffffffff 020000000001 8100 0005 0806 ${'c6336401'.repeat(10)}`, false],
   [
-    'ARP cut off inside the target address',
+    'an ARP frame truncated within the target address',
     'ffffffffffff 020000000001 0806 000108000604 0001 020000000001 c6336402 000000000000 c633',
     false,
   ],
@@ -93,22 +93,22 @@ const ARP_FRAMES: [string, string, boolean][] = [
     true,
   ],
   [
-    'ARP between others',
+    'ARP between other hosts',
     'ffffffffffff 020000000001 0806 000108000604 0001 020000000001 c6336402 000000000000 c6336403',
     false,
   ],
 ]
 for (const [name, hex, expected] of ARP_FRAMES) {
-  test(`filter: ${name} ${expected ? 'passes' : 'is dropped'}`, () => {
+  test(`ARP socket filter: ${name} ${expected ? 'passes' : 'is dropped'}`, () => {
     assert.equal(passesFilter(arpFilter(cover(Uint32Array.of(0xc633_6401), 256)), fromHex(hex)), expected)
   })
 }
 
-test('256 addresses take well under the 841 instructions that the smallest common kernel limit holds', () => {
+test('ARP socket filter for 256 addresses stays well below the smallest common kernel limit of 841 instructions', () => {
   assert.ok(arpFilter(cover(row(256, 7), 256)).length <= 700)
 })
 
-test('an instruction is encoded as struct sock_filter', () => {
+test('encodeBpfProgram encodes an instruction as struct sock_filter', () => {
   const bytes = encodeFilter([{ code: JUMP_EQUAL, jt: 1, jf: 2, k: 0xc633_6401 }])
   assert.deepEqual(bytes, fromHex('15 00 01 02 01 64 33 c6'))
 })

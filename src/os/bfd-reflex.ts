@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The BFD reflex on Linux: adapts the sockets, sessions and counters of the native thread to lib/bfd-reflex.ts. */
+/**
+ * The Linux implementation of the BFD fast path. It wraps the sockets, sessions and counters of the native thread that
+ * sends and receives BFD packets.
+ */
 import { close } from 'node:fs'
 import type { BfdReflexCounters, BfdSessionCounters } from '../lib/bfd-counters.ts'
 import type { BfdEcho, BfdPeer, BfdReflex, BfdReflexListener, BfdSession, ReflexId } from '../lib/bfd-reflex.ts'
@@ -20,13 +23,13 @@ const EAFNOSUPPORT = -97
 const ENODEV = -19
 const COUNTS = 9
 const SESSION_COUNTS = 5
-/** The kernel's IFNAMSIZ without the terminating zero. */
+/** Maximum length of an interface name: the kernel's IFNAMSIZ without the terminating NUL. */
 const MOST_NAME_BYTES = 15
 const NOTHING = new Uint8Array(0)
 
 /**
- * Starts the thread of the reflex. If the thread runs more than `lateMs` later than requested, that counts as a pause
- * (SIGSTOP, a sleeping machine); 0 disables this. Throws Fault `noAddon` or `system`.
+ * Starts the native BFD thread. If the thread wakes more than `lateMs` late, that is treated as a process pause
+ * (SIGSTOP, a suspended machine); 0 disables this. Throws an OperationalError with code `noAddon` or `system`.
  */
 export function openBfdReflex({ lateMs = 50 }: { lateMs?: number } = {}): BfdReflex {
   return new LinuxBfdReflex(lateMs)
@@ -35,7 +38,9 @@ export function openBfdReflex({ lateMs = 50 }: { lateMs?: number } = {}): BfdRef
 class LinuxBfdReflex implements BfdReflex {
   readonly #native = loadNative()
   readonly #handle: Handle
-  /** Number of the latest orders for each session. Silence that was detected under older orders is ignored. */
+  /**
+   * Generation numbers of each session's latest configuration. A timeout detected under an older generation is ignored.
+   */
   readonly #orders = new Map<ReflexId, { socket: ReflexId; number: number; echo: number }>()
   #listener: BfdReflexListener | undefined
   #final: BfdReflexCounters | undefined
@@ -100,7 +105,7 @@ class LinuxBfdReflex implements BfdReflex {
   }
 
   send(session: ReflexId, packet: Uint8Array): void {
-    this.#native.bfdSend(this.#handle, session, packet) // failures are counted
+    this.#native.bfdSend(this.#handle, session, packet) // Failures only increment a counter.
   }
 
   setEcho(session: ReflexId, echo: BfdEcho | null): void {
@@ -149,14 +154,17 @@ class LinuxBfdReflex implements BfdReflex {
     this.#native.bfdClose(this.#handle)
   }
 
-  /** Closing a packet socket takes milliseconds, so do it in another thread. */
+  /**
+   * Closes the descriptors that the native thread no longer uses. This is asynchronous, because closing a packet socket
+   * takes milliseconds.
+   */
   #tidy(): void {
     for (let fd = this.#native.bfdUnused(this.#handle); fd >= 0; fd = this.#native.bfdUnused(this.#handle))
       close(fd, () => undefined)
   }
 
   #onPacket(session: number, socket: number, packet: { ttl: number; from: Uint8Array; bytes: Uint8Array }): void {
-    if (session >= 0 && !this.#orders.has(session)) return // closed while this event was waiting
+    if (session >= 0 && !this.#orders.has(session)) return // The session was closed while this event was queued.
     this.#listener?.onPacket({
       socket,
       session: session < 0 ? null : session,
@@ -167,7 +175,7 @@ class LinuxBfdReflex implements BfdReflex {
   }
 }
 
-/** 16 bytes of address, with IPv4 as ::ffff:a.b.c.d, then the port. */
+/** Encodes a socket address as 16 address bytes, with IPv4 as ::ffff:a.b.c.d, followed by the port. */
 function encodeAddress({ address, port }: SocketAddress): Uint8Array {
   const ip = parseIp(address)
   if (!ip) throw new Fault<NetworkFault>({ code: 'noAddress' }, `'${address}' is no IP address`)

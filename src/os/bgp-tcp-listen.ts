@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Listens for BGP peers. The kernel refuses connections that are signed with a wrong key, or not at all, before this
- * process hears of them. Two gaps remain: connections that were accepted while keys changed, and hop limits, which the
- * kernel knows only for the whole socket. Both are checked on each new connection, with the SYN that the kernel saved.
+ * TCP listener for BGP peers. The kernel drops connections with a wrong or missing TCP MD5 signature before they reach
+ * this process. Two gaps remain: connections accepted while the keys were changing, and per-peer TTL limits, which the
+ * kernel supports only for the whole socket. Both are checked for each new connection, using the SYN packet that the
+ * kernel saved.
  */
 import { createServer, type Server, type Socket } from 'node:net'
 import { Fault } from '../lib/fault.ts'
@@ -20,18 +21,19 @@ import { bindTo, type Hops, openDescriptor, parseScoped, setDevice, setHops, set
 import { type Ends, endsOf, TcpStream } from './tcp-stream.ts'
 
 /**
- * `peers` may also contain prefixes, of which the narrowest counts. `ttl` is for sent packets: 255, unless a test plays
- * a distant peer. `minTtl` applies to all peers: packets with a lower TTL are dropped before they cost anything (GTSM).
+ * Options of a BGP listener. `peers` may also contain prefixes, of which the most specific applies. `ttl` is the TTL of
+ * sent packets, which is 255 unless a test simulates a distant peer. `minTtl` applies to all peers: the kernel drops
+ * packets with a lower TTL (GTSM, RFC 5082).
  */
 export type TcpListen = PeerListen & Readonly<{ ttl?: number; minTtl?: number }>
 
-/** Maximum number of connections that wait to be accepted; a peer dials again anyway. */
+/** Maximum number of connections waiting to be accepted. A peer whose connection is dropped retries. */
 const BACKLOG = 128
 const MOST_SYN_BYTES = 128
 
 /**
- * Starts to listen. Rejects with a Fault: `addressInUse`, `noAddress`, `noCapability`, `noLink`, `badPassword`,
- * `noMd5`, `tooManyKeys`, `system`.
+ * Opens a TCP listener for BGP peers. Rejects with an OperationalError with code `addressInUse`, `noAddress`,
+ * `noCapability`, `noLink`, `badPassword`, `noMd5`, `tooManyKeys` or `system`.
  */
 export async function listenTcp(listen: TcpListen): Promise<TcpListener> {
   const action = `listen on TCP ${placeOf(listen.local)}`
@@ -61,13 +63,13 @@ function hopsOf({ ttl = 255, minTtl = 0 }: TcpListen): Hops {
   return { ttl, minTtl }
 }
 
-/** A listening socket, and the rules for its peers. */
+/** A listening TCP socket that enforces the MD5 password and TTL limit of each BGP peer. */
 export class TcpListener implements PeerListener {
   readonly #fd: number
   readonly #server: Server
   readonly #listen: TcpListen
   #rules: PeerRules = new Map()
-  /** The keys that the kernel has. */
+  /** The TCP MD5 keys that are installed in the kernel. */
   readonly #keys: Keys = new Map()
   #isClosed = false
 
@@ -78,7 +80,7 @@ export class TcpListener implements PeerListener {
     server.on('connection', (socket) => this.#onConnection(socket))
   }
 
-  /** The bound address, with the actual port if port 0 was requested. */
+  /** Returns the bound address, with the actual port if port 0 was requested. */
   get local(): SocketAddress {
     const { address, port } = this.#listen.local
     const bound = this.#server.address()
@@ -86,19 +88,21 @@ export class TcpListener implements PeerListener {
   }
 
   /**
-   * Sets the rules for new connections; existing ones are unchanged. Throws Fault `noAddress` or `badPassword` without
-   * any change, or `tooManyKeys`: then the peers whose keys did not fit are reset until a later call.
+   * Sets the peer rules for new connections; existing connections are unaffected. Throws an OperationalError with code
+   * `noAddress` or `badPassword` without changing anything. After `tooManyKeys`, connections from the peers whose keys
+   * did not fit are reset until a later call succeeds.
    */
   setPeers(peers: ReadonlyMap<string, PeerAccess>): void {
     this.setRules(readPeers(peers))
   }
 
   setRules(rules: PeerRules): void {
-    if (this.#isClosed) return // the descriptor's number may belong to another socket by now
+    if (this.#isClosed) return // The descriptor number may have been reused by another socket.
     this.#rules = rules
     const has = this.#keys
     const wanted = keysOf(rules, familiesHeard(this.#listen.local))
-    // Remove old keys first: there may be no room for more. New connections are checked when they are accepted.
+    // Remove old keys first to free socket memory for new ones. Connections that arrive meanwhile are checked when they
+    // are accepted.
     for (const [name, { cidr }] of has) {
       if (wanted.has(name)) continue
       setKey(this.#fd, cidr, null)
@@ -112,7 +116,7 @@ export class TcpListener implements PeerListener {
     }
   }
 
-  /** Accepts no more connections; existing ones stay open. */
+  /** Stops accepting connections. Existing connections stay open. */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -123,7 +127,7 @@ export class TcpListener implements PeerListener {
     const ends = endsOf(socket)
     if (ends && this.#admits(socket, ends)) this.#listen.onStream(new TcpStream(socket, ends))
     else {
-      socket.on('error', () => undefined) // later errors do not matter
+      socket.on('error', () => undefined) // Errors on a rejected connection are irrelevant.
       socket.resetAndDestroy()
     }
   }
@@ -141,7 +145,10 @@ export class TcpListener implements PeerListener {
     }
   }
 
-  /** Applies the peer's own rule to the connection; returns false if the kernel should have refused it. */
+  /**
+   * Applies a peer's rule to an accepted connection. Returns false if the connection violates the rule and must be
+   * reset.
+   */
   #apply({ cidr, key, minTtl }: PeerRule, fd: number, remote: SocketAddress): boolean {
     const syn = synOf(fd)
     const hops = hopsOf(this.#listen)
@@ -150,7 +157,7 @@ export class TcpListener implements PeerListener {
       setHops(fd, { ttl: hops.ttl, minTtl })
     }
     if (key === null) return true
-    // The kernel saves the SYN unless it is flooded with SYNs. Even then, it checks the keys that it has.
+    // The kernel saves the SYN except during a SYN flood. Even then, it verifies the keys that are installed.
     if (syn === null ? !this.#keys.has(formatCidr(cidr)) : !syn.isSigned) return false
     const { family, bits } = parseScoped(remote.address).ip
     setKey(fd, { family, first: bits, prefixBits: WIDTH[family] }, key)
@@ -164,17 +171,20 @@ function synOf(fd: number): Syn | null {
   return length > 0 ? readSyn(bytes.subarray(0, length)) : null
 }
 
-/** A socket bound to `::` receives both families. */
+/** Returns the IP families that a listener accepts. A socket bound to `::` accepts both. */
 function familiesHeard({ address }: SocketAddress): readonly Family[] {
   const { ip } = parseScoped(address)
   return ip.family === 'ipv6' && ip.bits === 0n ? ['ipv4', 'ipv6'] : [ip.family]
 }
 
-/** The first packet of a connection. */
+/** Security-relevant properties of the SYN packet that opened a TCP connection. */
 export type Syn = Readonly<{
   /** TTL or hop limit on arrival. */
   ttl: number
-  /** Whether it had a signature of RFC 2385. The kernel has checked it against the key at that time. */
+  /**
+   * Whether the packet had a TCP MD5 signature (RFC 2385). The kernel verified it against the key installed at that
+   * time.
+   */
   isSigned: boolean
 }>
 
@@ -183,7 +193,10 @@ const OPTION_END = 0
 const OPTION_PADDING = 1
 const OPTION_MD5 = 19
 
-/** Parses an IP and a TCP header; null for anything else, including IPv6 with extension headers. */
+/**
+ * Parses the IP and TCP headers of a saved SYN packet. Returns null for anything else, including IPv6 with extension
+ * headers.
+ */
 export function readSyn(bytes: Uint8Array): Syn | null {
   const version = (bytes[0] ?? 0) >> 4
   if (version !== 4 && version !== 6) return null

@@ -26,20 +26,20 @@ const FOUND: readonly (readonly [string, string | null])[] = [
   ['fe80::2%eth1', 'any link'],
 ]
 for (const [address, expected] of FOUND) {
-  test(`the narrowest rule for ${address}`, () => {
+  test(`findPeerRule selects the most specific rule, if any, for ${address}`, () => {
     const rule = ruleFor(readPeers(PEERS), address)
     const password = rule?.key ? new TextDecoder().decode(rule.key) : 'no password'
     assert.equal(rule ? password : null, expected)
   })
 }
 
-test('the order in which rules are given makes no difference', () => {
+test('findPeerRule does not depend on the order of the rules', () => {
   const rules = readPeers(new Map([...PEERS].toReversed()))
   assert.equal(ruleFor(rules, '10.1.2.3')?.minTtl, 0)
   assert.equal(ruleFor(rules, '10.1.9.9')?.minTtl, 254)
 })
 
-test('two ways to write one prefix are one rule; a socket of one family has no keys of the other', () => {
+test('parsePeerRules merges two spellings of a prefix, and collectMd5Keys returns only keys of the requested family', () => {
   const rules = readPeers(new Map([...PEERS, ['10.7.7.7/8', { md5: 'later' }]]))
   assert.equal(rules.size, PEERS.size)
   assert.deepEqual([...keysOf(rules, ['ipv4']).keys()], ['10.0.0.0/8', '10.1.0.0/16', '10.1.2.3/32'])
@@ -54,7 +54,7 @@ const REFUSED: readonly (readonly [string, PeerAccess, RegExp])[] = [
   ['10.0.0.1', { md5: 'ü'.repeat(41) }, /it has 82 bytes, and TCP MD5 takes 80 at most$/],
 ]
 for (const [place, peer, message] of REFUSED) {
-  test(`refused: ${message.source}`, () => {
+  test(`parsePeerRules rejects an invalid peer with the error ${message.source}`, () => {
     assert.throws(() => readPeers(new Map([[place, peer]])), { name: 'Fault', message })
   })
 }

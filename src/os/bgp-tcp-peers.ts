@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Rules for the peers that may connect to us. */
+/** Access rules (prefix, TCP MD5 key and minimum TTL) for the BGP peers that may connect to this speaker. */
 import { Fault } from '../lib/fault.ts'
 import { type Family, type Ip, WIDTH } from '../lib/ip.ts'
 import type { PeerAccess } from '../lib/peer-sockets.ts'
@@ -8,10 +8,13 @@ import { keyOf, parseScoped, type TcpFault } from './tcp-options.ts'
 
 export type PeerRule = Readonly<{ cidr: Cidr; scope: string | null; key: Uint8Array | null; minTtl: number }>
 
-/** By canonical text, so that two spellings of a prefix are one rule; the later one counts. */
+/** Peer access rules by canonical prefix. Two spellings of one prefix form one rule, and the later one wins. */
 export type PeerRules = ReadonlyMap<string, PeerRule>
 
-/** Reads rules for addresses (`192.0.2.1`, `fe80::1%eth0`) and prefixes. Throws Fault `noAddress` or `badPassword`. */
+/**
+ * Parses access rules for peer addresses (`192.0.2.1`, `fe80::1%eth0`) and prefixes. Throws an OperationalError with
+ * code `noAddress` or `badPassword`.
+ */
 export function readPeers(peers: ReadonlyMap<string, PeerAccess>): PeerRules {
   const rules = new Map<string, PeerRule>()
   for (const [text, { md5, minTtl = 0 }] of peers) {
@@ -32,7 +35,7 @@ function readPlace(text: string): { cidr: Cidr; scope: string | null } {
   return { cidr: { family: ip.family, first: ip.bits, prefixBits: WIDTH[ip.family] }, scope }
 }
 
-/** Returns the narrowest rule for an address; the kernel selects keys in the same way. */
+/** Returns the most specific rule that matches an address, or null. The kernel selects TCP MD5 keys in the same way. */
 export function ruleFor(rules: PeerRules, address: string): PeerRule | null {
   const { ip, scope } = parseScoped(address)
   let best: PeerRule | null = null
@@ -47,12 +50,12 @@ function covers({ family, first, prefixBits }: Cidr, ip: Ip): boolean {
   return ip.family === family && mask(ip, prefixBits).bits === first
 }
 
-/** By the text of the prefix. */
+/** TCP MD5 keys by prefix in CIDR notation. */
 export type Keys = Map<string, Readonly<{ cidr: Cidr; key: Uint8Array }>>
 
 /**
- * Returns the keys that a listening socket of these families needs. A narrower rule without a password is no exception
- * to a wider one with a password: the kernel applies the wider key.
+ * Returns the TCP MD5 keys that a listening socket for the given families needs. A more specific rule without a
+ * password does not override a wider rule with one, because the kernel still applies the wider key.
  */
 export function keysOf(rules: PeerRules, families: readonly Family[]): Keys {
   const keys: Keys = new Map()

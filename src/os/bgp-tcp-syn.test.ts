@@ -14,22 +14,42 @@ const MSS = '0204ffd7'
 const SIGNED = `0101 1312 ${'ab'.repeat(16)}`
 
 const HEADERS: readonly (readonly [string, string, Syn | null])[] = [
-  ['IPv4 without options', `${IPV4} ${tcp('50')}`, { ttl: 255, isSigned: false }],
-  ['IPv4, not signed', `${IPV4} ${tcp('60')} ${MSS}`, { ttl: 255, isSigned: false }],
-  ['IPv4, signed', `${IPV4} ${tcp('a0')} ${SIGNED}`, { ttl: 255, isSigned: true }],
-  ['IPv4 with options, signed', `${IPV4_LONG} ${tcp('b0')} ${MSS} ${SIGNED}`, { ttl: 254, isSigned: true }],
-  ['IPv6, signed', `${IPV6} ${tcp('a0')} ${SIGNED}`, { ttl: 1, isSigned: true }],
-  ['IPv6, not signed', `${IPV6} ${tcp('60')} ${MSS}`, { ttl: 1, isSigned: false }],
-  ['the signature behind the end of options', `${IPV4} ${tcp('b0')} 00000000 ${SIGNED}`, { ttl: 255, isSigned: false }],
-  ['a signature of another length', `${IPV4} ${tcp('60')} 13040000`, { ttl: 255, isSigned: false }],
-  ['an option without length', `${IPV4} ${tcp('60')} 01010102`, { ttl: 255, isSigned: false }],
-  ['an option of length 0', `${IPV4} ${tcp('60')} 02000000`, { ttl: 255, isSigned: false }],
+  ['parseSyn parses an IPv4 SYN without TCP options', `${IPV4} ${tcp('50')}`, { ttl: 255, isSigned: false }],
+  ['parseSyn parses an unsigned IPv4 SYN', `${IPV4} ${tcp('60')} ${MSS}`, { ttl: 255, isSigned: false }],
+  ['parseSyn detects the MD5 signature of an IPv4 SYN', `${IPV4} ${tcp('a0')} ${SIGNED}`, { ttl: 255, isSigned: true }],
+  [
+    'parseSyn detects the MD5 signature of an IPv4 SYN with IP options',
+    `${IPV4_LONG} ${tcp('b0')} ${MSS} ${SIGNED}`,
+    { ttl: 254, isSigned: true },
+  ],
+  ['parseSyn detects the MD5 signature of an IPv6 SYN', `${IPV6} ${tcp('a0')} ${SIGNED}`, { ttl: 1, isSigned: true }],
+  ['parseSyn parses an unsigned IPv6 SYN', `${IPV6} ${tcp('60')} ${MSS}`, { ttl: 1, isSigned: false }],
+  [
+    'parseSyn ignores an MD5 signature after the end-of-options marker',
+    `${IPV4} ${tcp('b0')} 00000000 ${SIGNED}`,
+    { ttl: 255, isSigned: false },
+  ],
+  [
+    'parseSyn ignores an MD5 option of the wrong length',
+    `${IPV4} ${tcp('60')} 13040000`,
+    { ttl: 255, isSigned: false },
+  ],
+  [
+    'parseSyn treats a SYN whose last option has no length byte as unsigned',
+    `${IPV4} ${tcp('60')} 01010102`,
+    { ttl: 255, isSigned: false },
+  ],
+  [
+    'parseSyn treats a SYN with an option of length 0 as unsigned',
+    `${IPV4} ${tcp('60')} 02000000`,
+    { ttl: 255, isSigned: false },
+  ],
   ['UDP', `${IPV4.replace('ff06', 'ff11')} ${tcp('50')}`, null],
-  ['IPv6 with an extension header', `${IPV6.replace(' 06 ', ' 00 ')} ${tcp('50')}`, null],
-  ['an IPv4 header that says it is too short', `${IPV4.replace('45c0', '44c0')} ${tcp('50')}`, null],
-  ['a TCP header that says it is too short', `${IPV4} ${tcp('40')}`, null],
-  ['a TCP header that says it is longer', `${IPV4} ${tcp('60')}`, null],
-  ['another version', `70${IPV4.slice(2)} ${tcp('50')}`, null],
+  ['parseSyn rejects IPv6 with an extension header', `${IPV6.replace(' 06 ', ' 00 ')} ${tcp('50')}`, null],
+  ['parseSyn rejects an IPv4 header length below 20 bytes', `${IPV4.replace('45c0', '44c0')} ${tcp('50')}`, null],
+  ['parseSyn rejects a TCP header length below 20 bytes', `${IPV4} ${tcp('40')}`, null],
+  ['parseSyn rejects a TCP header length beyond the end of the data', `${IPV4} ${tcp('60')}`, null],
+  ['parseSyn rejects an unknown IP version', `70${IPV4.slice(2)} ${tcp('50')}`, null],
   ['nothing', '', null],
 ]
 for (const [name, text, expected] of HEADERS) {
@@ -41,7 +61,7 @@ for (const [name, text, expected] of HEADERS) {
   })
 }
 
-test('any bytes give a value', () => {
+test('parseSyn never throws on randomly mutated headers', () => {
   const vectors = HEADERS.map(([, text]) => hex(text)).filter(({ length }) => length > 0)
   let state = 1
   const random = (below: number) => (state = (state * 48_271) % 2_147_483_647) % below

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Connects by TCP; to a BGP peer also with a password (RFC 2385), GTSM (RFC 5082), a source and a device. */
+/**
+ * Opens outgoing TCP connections. For BGP peers it supports a TCP MD5 password (RFC 2385), GTSM (RFC 5082), a source
+ * address and a bound device.
+ */
 import { Socket } from 'node:net'
 import { Fault } from '../lib/fault.ts'
 import { formatIp, WIDTH } from '../lib/ip.ts'
@@ -10,13 +13,17 @@ import { networkFault, placeOf } from './network-fault.ts'
 import { bindTo, keyOf, openDescriptor, parseScoped, setDevice, setHops, setKey, type TcpFault } from './tcp-options.ts'
 import { canonical, endsOf, TcpStream } from './tcp-stream.ts'
 
-/** `ttl` is for sent packets: 255, unless a test plays a distant peer. Listeners of ours let it pass (rush.ts). */
+/**
+ * Options of an outgoing TCP connection. `ttl` is the TTL of sent packets, which is 255 unless a test simulates a
+ * distant peer. Connections with TTL 255 bypass the accept rate limit of this project's listeners
+ * (accept-rate-limit.ts).
+ */
 export type TcpDial = PeerDial & Readonly<{ ttl?: number }>
 
 /**
- * Connects. Rejects with a Fault of `Network`, where `noAddress` means that this machine does not have `from` or that
- * `to` is invalid, or with `noCapability`, `noLink`, `badPassword` or `noMd5`. A peer with another password, or none,
- * causes a `timeout`. With a password, so does a peer that refuses, because its answer is not signed.
+ * Opens a TCP connection. Rejects with an OperationalError: either a network error, where `noAddress` means that `from`
+ * is not a local address or `to` is invalid, or `noCapability`, `noLink`, `badPassword` or `noMd5`. A password mismatch
+ * appears as a `timeout`. With a password, so does a refused connection, because the peer's reset is not signed.
  */
 export async function openTcp(dial: TcpDial): Promise<TcpStream> {
   const { to, timeoutMs } = dial
@@ -49,7 +56,10 @@ export async function openTcp(dial: TcpDial): Promise<TcpStream> {
   })
 }
 
-/** A link-local address always needs its interface, because Node would choose one. Throws Fault `noAddress`. */
+/**
+ * Returns the host to connect to. A link-local address must include its interface, because Node would otherwise choose
+ * one. Throws an OperationalError with code `noAddress` if it is missing.
+ */
 function hostOf({ to, device }: TcpDial, action: string): string {
   const { ip, scope } = parseScoped(to.address)
   if (scope !== null || !isLinkLocal(ip)) return canonical(to.address)
@@ -57,7 +67,7 @@ function hostOf({ to, device }: TcpDial, action: string): string {
   throw new Fault<TcpFault>({ code: 'noAddress' }, `cannot ${action}: it needs its interface, as in fe80::1%eth0`)
 }
 
-/** Creates a socket with all options, not connected yet. Throws like `openTcp`, and leaves nothing open then. */
+/** Creates an unconnected socket with all options set. Closes the descriptor before rethrowing any error. */
 function openSocket(dial: TcpDial, action: string): Socket {
   const { ip } = parseScoped(dial.to.address)
   const fd = openDescriptor(ip.family, action)
@@ -72,7 +82,10 @@ function openSocket(dial: TcpDial, action: string): Socket {
   }
 }
 
-/** The device comes first, because it may decide whether this machine has the address. */
+/**
+ * Sets the socket options and binds the source address. The device is set first, because it may determine whether that
+ * address is local.
+ */
 function setOptions(fd: number, { to, from, device, md5, ttl = 255, minTtl = 0 }: TcpDial, action: string): void {
   const { ip } = parseScoped(to.address)
   loadNative().tcpPrepare(fd, false)
@@ -89,7 +102,10 @@ function setOptions(fd: number, { to, from, device, md5, ttl = 255, minTtl = 0 }
   bindTo(fd, { address: from, port: 0 }, own)
 }
 
-/** Without `from`, the kernel chooses the source address. If it finds none, the peer is unreachable. */
+/**
+ * Converts a connect error to an OperationalError. Without `from`, the kernel selects the source address, and failing
+ * to find one means that the peer is unreachable.
+ */
 function dialFault(error: Error, action: string): Fault<TcpFault> {
   const fault = networkFault(error, action)
   const isMissing = fault.kind.code === 'noAddress' || Reflect.get(error, 'code') === 'EINVAL'

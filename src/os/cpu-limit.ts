@@ -25,7 +25,10 @@ export function readCpuLimitMillicores(read: (path: string) => string = readOrEm
   return limits.length === 0 ? null : Math.min(...limits)
 }
 
-/** Includes the root, where a container runtime mounts the container's own cgroup. */
+/**
+ * Returns a cgroup path and all its ancestors. This includes the root, where a container runtime mounts the container's
+ * cgroup.
+ */
 function listAncestors(path: string): readonly string[] {
   const names = path.split('/')
   return names.map((_, index) => names.slice(0, index + 1).join('/'))

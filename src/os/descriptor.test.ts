@@ -11,7 +11,7 @@ server.listen(path)
 await once(server, 'listening')
 after(() => server.close())
 
-test('both ends of a local socket learn who the other is', async () => {
+test("getPeerUid returns the peer's user ID on both ends of a Unix socket", async () => {
   const arrived = Promise.withResolvers<Socket>()
   server.once('connection', arrived.resolve)
   const client = connect(path)
@@ -22,5 +22,5 @@ test('both ends of a local socket learn who the other is', async () => {
   assert.equal(peerUserOf(client), process.getuid?.())
   client.destroy()
   accepted.destroy()
-  assert.equal(peerUserOf(accepted), null, 'a closed socket has no other end')
+  assert.equal(peerUserOf(accepted), null, 'a closed socket has no peer')
 })

@@ -12,7 +12,7 @@ const FAULTS: [number, string, RegExp][] = [
   [-24, 'system', /the kernel says EMFILE$/],
 ]
 for (const [errno, code, message] of FAULTS) {
-  test(`errno ${errno} is ${code}, in one line`, () => {
+  test(`createSystemError maps errno ${errno} to the code ${code} with a single-line message`, () => {
     const fault = systemFault(errno, 'open a packet socket')
     assert.equal(fault.kind.code, code)
     assert.match(fault.message, message)

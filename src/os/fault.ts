@@ -3,7 +3,7 @@ import { getSystemErrorName } from 'node:util'
 import { Fault } from '../lib/fault.ts'
 
 export type OsFault = Readonly<{
-  /** `system`: any other error of the kernel; the message contains its name. */
+  /** Error code. `system` covers any other kernel error, whose errno name appears in the message. */
   code: 'noAddon' | 'noCapability' | 'noLink' | 'linkDown' | 'system'
 }>
 
@@ -13,7 +13,10 @@ const ENODEV = 19
 const ENXIO = 6
 const ENETDOWN = 100
 
-/** Returns the fault for a negative errno. `action` completes "cannot …" and names the interface, if there is one. */
+/**
+ * Creates an OperationalError for a negative errno. `action` completes the message "cannot …" and should name the
+ * interface, if there is one.
+ */
 export function systemFault(result: number, action: string): Fault<OsFault> {
   switch (-result) {
     case EPERM:

@@ -10,16 +10,17 @@ const byDefault = (link: string, metric: number) =>
 
 const ROUTES: readonly (readonly [string, string, string | null])[] = [
   ['none', HEAD, null],
-  ['only that of a network', HEAD + NETWORK, null],
-  ['a default route', HEAD + NETWORK + byDefault('eth0', 100), 'eth0'],
-  ['two, by their metric', HEAD + byDefault('wlan0', 600) + byDefault('eth0', 100), 'eth0'],
-  ['no such file', '', null],
+  ['only a subnet route', HEAD + NETWORK, null],
+  ['one default route', HEAD + NETWORK + byDefault('eth0', 100), 'eth0'],
+  ['two default routes with different metrics', HEAD + byDefault('wlan0', 600) + byDefault('eth0', 100), 'eth0'],
+  ['a missing file', '', null],
 ]
 for (const [name, text, expected] of ROUTES) {
-  test(`routes: ${name}`, () => assert.equal(defaultLinkIn(text), expected))
+  test(`parseDefaultRouteInterface returns the interface of the best default route, if any (routes: ${name})`, () =>
+    assert.equal(defaultLinkIn(text), expected))
 }
 
-test('gateways are those of the default routes of both families', () => {
+test('parseDefaultGateways returns the gateways of the IPv4 and IPv6 default routes', () => {
   const [none, gateway] = ['0'.repeat(32), `20010db8${'0'.repeat(23)}1`]
   const route6 = (bits: string, via: string) =>
     `${none} ${bits} ${none} 00 ${via} 00000400 00000001 00000000 00000003 eth0\n`
@@ -28,7 +29,7 @@ test('gateways are those of the default routes of both families', () => {
   assert.deepEqual(gatewaysIn('', ''), [])
 })
 
-test('name servers are read without comments and zones', () => {
+test('parseNameServers ignores comments and strips zone identifiers', () => {
   const text = '# nameserver 192.0.2.1\nsearch example\nnameserver 192.0.2.53 # ours\nnameserver\tfe80::1%eth0\n'
   assert.deepEqual(nameServersIn(text), ['192.0.2.53', 'fe80::1'])
 })
@@ -37,9 +38,10 @@ const NEIGHBOURS = `IP address       HW type     Flags       HW address         
 192.0.2.11       0x1         0x2         02:00:00:00:00:11     *        eth0
 192.0.2.12       0x1         0x0         00:00:00:00:00:00     *        eth0
 `
-test('a neighbour is found by its whole address, and has none before it has answered', () => {
+test('findMacInArpTable matches the whole IP address and ignores unresolved entries', () => {
   const found = ['192.0.2.11', '192.0.2.1', '192.0.2.12'].map((ip) => macIn(NEIGHBOURS, ip))
   assert.deepEqual(found, ['02:00:00:00:00:11', null, null])
 })
 
-test('the kernel has such a table', () => assert.equal(macOf('203.0.113.1'), null))
+test("lookUpNeighborMac returns null for an address that is not in the kernel's ARP table", () =>
+  assert.equal(macOf('203.0.113.1'), null))

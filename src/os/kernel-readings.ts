@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the kernel tells in text files about this network namespace (proc_net(5), ip-sysctl). */
+/** Reads the routes, neighbours and sysctls of this network namespace from procfs (proc_net(5), ip-sysctl). */
 import { readFileSync } from 'node:fs'
 import { endianness } from 'node:os'
 import { formatIp } from '../lib/ip.ts'
@@ -8,7 +8,7 @@ import { readIp } from '../lib/ip-bytes.ts'
 const FILTERS = '/proc/sys/net/ipv4/conf'
 const ROUTES = '/proc/net/route'
 const ROUTES_6 = '/proc/net/ipv6_route'
-/** In a Pod with the network of its host, the kubelet puts the name servers of the node there. */
+/** In a Pod with hostNetwork, the kubelet writes the node's name servers to this file. */
 const RESOLVER = '/etc/resolv.conf'
 const NEIGHBOURS = '/proc/net/arp'
 const RAW_SOCKETS = ['/proc/net/raw', '/proc/net/raw6']
@@ -17,29 +17,35 @@ const VRRP_SOCKET = /:00(?:70|33)$/
 const STRICT = 1
 const ANYWHERE = '00000000'
 
-/** Whether the link drops packets whose sender is reached by another link. Of the two settings, the higher one counts. */
+/**
+ * Returns whether a link uses strict reverse-path filtering, which drops packets whose sender is routed through another
+ * link. The higher of the `all` and per-link `rp_filter` settings applies.
+ */
 export function isStrict(link: string): boolean {
   return Math.max(...['all', link].map((name) => Number(read(`${FILTERS}/${name}/rp_filter`)))) === STRICT
 }
 
-/** Whether ARP requests on the link are answered for the addresses of other links, too. kube-proxy's strictARP sets 1. */
+/**
+ * Returns whether the kernel replies to ARP requests on a link for the addresses of other links (`arp_ignore`).
+ * kube-proxy's strictARP disables this by setting 1.
+ */
 export function answersForOtherLinks(link: string): boolean {
   return [0, 3].includes(Math.max(...['all', link].map((name) => Number(read(`${FILTERS}/${name}/arp_ignore`)))))
 }
 
-/** The link of the IPv4 default route; null if there is none. */
+/** Returns the interface of the IPv4 default route, or null if there is none. */
 export function defaultLink(): string | null {
   return defaultLinkIn(read(ROUTES))
 }
 
-/** The default gateways and the name servers, as texts. */
+/** Returns the addresses of this node's default gateways and name servers. */
 export function nodeSettings(): Readonly<Record<'gateways' | 'nameServers', readonly string[]>> {
   return { gateways: gatewaysIn(read(ROUTES), read(ROUTES_6)), nameServers: nameServersIn(read(RESOLVER)) }
 }
 
 /**
- * The gateways of default routes, from the texts of both tables. Other routes are left out: network plugins add one for
- * each node.
+ * Parses the default gateways from the contents of /proc/net/route and /proc/net/ipv6_route. Other routes are ignored,
+ * because CNI plugins add one per node.
  */
 export function gatewaysIn(routes: string, routes6: string): readonly string[] {
   const ipv4 = defaultRoutesIn(routes).map(([, , gateway = '']) => {
@@ -52,27 +58,35 @@ export function gatewaysIn(routes: string, routes6: string): readonly string[] {
   return [...ipv4, ...ipv6].filter(({ bits }) => bits !== 0n).map(formatIp)
 }
 
-/** From the text of resolv.conf(5). */
+/** Parses the name server addresses from the contents of resolv.conf(5). */
 export function nameServersIn(resolver: string): readonly string[] {
   return Array.from(resolver.matchAll(/^nameserver[ \t]+([\da-f.:]+)/gim), ([, address = '']) => address)
 }
 
-/** The IPv4 default gateway that has this MAC address in the kernel's neighbour table; null if there is none. */
+/**
+ * Returns the IPv4 default gateway that has this MAC address in the kernel's neighbour table, or null if there is none.
+ */
 export function findGatewayByMac(mac: string): string | null {
   return gatewaysIn(read(ROUTES), '').find((gateway) => macOf(gateway) === mac) ?? null
 }
 
-/** Whether a program in this network namespace speaks VRRP, as keepalived does with multicast and with unicast peers. */
+/**
+ * Returns whether a VRRP daemon runs in this network namespace. This detects keepalived with both multicast and unicast
+ * peers.
+ */
 export function isVrrpRunning(): boolean {
   return RAW_SOCKETS.some((path) => rowsOf(read(path)).some(([, local = '']) => VRRP_SOCKET.test(local)))
 }
 
-/** The MAC address for an IPv4 address of a directly attached network, as the kernel knows it; null if unknown. */
+/** Returns the MAC address of an on-link IPv4 address from the kernel's ARP table, or null if it is unknown. */
 export function macOf(ip: string): string | null {
   return macIn(read(NEIGHBOURS), ip)
 }
 
-/** The same, from the text of the table of routes. Of several default routes, the one with the lowest metric counts. */
+/**
+ * Parses the contents of /proc/net/route and returns the interface of the default route with the lowest metric, or
+ * null.
+ */
 export function defaultLinkIn(routes: string): string | null {
   return defaultRoutesIn(routes).toSorted((a, b) => Number(a[6]) - Number(b[6]))[0]?.[0] ?? null
 }
@@ -81,7 +95,10 @@ function defaultRoutesIn(routes: string): readonly (readonly string[])[] {
   return rowsOf(routes).filter(([, destination, , , , , , mask]) => destination === ANYWHERE && mask === ANYWHERE)
 }
 
-/** The same, from the text of the table of ARP neighbours. One without an answer has the MAC address 00:00:00:00:00:00. */
+/**
+ * Returns the MAC address of `ip` from the contents of /proc/net/arp, or null. Unresolved entries, whose MAC address is
+ * all zeros, are ignored.
+ */
 export function macIn(neighbours: string, ip: string): string | null {
   const row = rowsOf(neighbours).find(([address, , , mac]) => address === ip && mac !== '00:00:00:00:00:00')
   return row?.[3] ?? null
@@ -94,7 +111,7 @@ function rowsOf(table: string): readonly (readonly string[])[] {
     .map((line) => line.trim().split(/\s+/))
 }
 
-/** Returns '' if there is no such file: without IPv6, or for a link that has just gone. */
+/** Reads a file, or returns '' if it is missing, as happens without IPv6 or for a link that was just deleted. */
 function read(path: string): string {
   try {
     return readFileSync(path, 'utf8')

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The links of this network namespace, read again whenever the kernel reports a change. Needs no capability. */
+/**
+ * Monitors the network interfaces of this network namespace through netlink, and re-reads them whenever the kernel
+ * reports a change. Needs no capability.
+ */
 import { Fault } from '../lib/fault.ts'
 import type { KernelRoute, Link, Links, RouteQuery } from '../lib/net.ts'
 import { systemFault } from './fault.ts'
@@ -8,16 +11,20 @@ import { type Handle, loadNative } from './native.ts'
 import { decodeLinks } from './netlink.ts'
 import { addOnLinkPrefixes, dumpDirectRoutes, lookUpRoute } from './routes.ts'
 
-/** Minimum interval between two reads during many changes, … */
+/** Minimum interval between two reads of the link list during a burst of changes. */
 const PAUSE_MS = 20
-/** … and with very many links, reading takes at most a quarter of the time. */
+/**
+ * Delay after a read as a multiple of its duration, so that reading a very large list takes at most a quarter of the
+ * time.
+ */
 const PAUSE_PER_READ = 3
-/** Interval for retries, when the process has no free descriptor or the kernel no memory; both usually end soon. */
+/** Retry interval after a failed read. The usual causes, no free descriptor or no kernel memory, are transient. */
 const RETRY_MS = 1000
 
 /**
- * Throws Fault `noAddon`, or `system` if the kernel refuses netlink. After a later error, the last list of links stays
- * in use and the read is retried every second; `onFault` is called for the first such error.
+ * Starts monitoring the network interfaces. Throws an OperationalError with code `noAddon`, or `system` if netlink is
+ * unavailable. If a later read fails, the last list stays in use, the read is retried every second, and the callback
+ * receives the first error.
  */
 export function openLinks(onFault: (fault: Error) => void = () => {}): Links {
   return new LinuxLinks(onFault)
@@ -36,7 +43,7 @@ class LinuxLinks implements Links {
 
   constructor(onFault: (fault: Error) => void) {
     this.#onFault = onFault
-    // Watch first, so that a change during the read is reported and read again.
+    // Subscribe before reading, so that a change during the read triggers another read.
     const watch = this.#native.linksWatch(() => this.#hear())
     if (typeof watch === 'number') throw systemFault(watch, 'watch the network interfaces')
     this.#watch = watch
@@ -70,7 +77,10 @@ class LinuxLinks implements Links {
     return routes ? addOnLinkPrefixes(links, routes) : links
   }
 
-  /** The first change is read immediately; changes during the pause are read together when it ends. */
+  /**
+   * Handles a change notification. The first change is read immediately; changes during the backoff are read together
+   * when it ends.
+   */
   #hear(): void {
     const waitMs = this.#notBeforeMs - performance.now()
     if (waitMs <= 0) this.#reread()
@@ -82,7 +92,10 @@ class LinuxLinks implements Links {
     this.#timer = setTimeout(() => this.#reread(), delayMs).unref()
   }
 
-  /** The kernel also reports changes that do not matter here (statistics, IPv6 settings); these are not passed on. */
+  /**
+   * Re-reads the links and notifies the listeners if they differ. The kernel also reports irrelevant changes, such as
+   * statistics and IPv6 settings.
+   */
   #reread(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined

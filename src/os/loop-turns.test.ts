@@ -9,7 +9,7 @@ function block(forMs: number): void {
   while (performance.now() < endMs);
 }
 
-test('a turn that blocks is counted by its length; sleep is not', async () => {
+test('monitorEventLoop records the duration of a blocking iteration and excludes idle time', async () => {
   const read = watchLoopTurns([20, 10_000])
   await nextTurn()
   await nextTurn()
@@ -18,15 +18,15 @@ test('a turn that blocks is counted by its length; sleep is not', async () => {
   await nextTurn()
   await nextTurn()
   const blocked = read()
-  assert.ok((blocked.counts[1] ?? 0) > before, 'a turn of 60 ms is above 20 ms')
+  assert.ok((blocked.counts[1] ?? 0) > before, 'a 60 ms iteration must fall into the bucket above 20 ms')
   assert.ok(blocked.longestMs >= 60 && blocked.totalMs >= blocked.longestMs)
   await sleep(300)
   const asleep = read()
-  assert.ok(asleep.totalMs - blocked.totalMs < 250, 'lying asleep for 300 ms is not work')
+  assert.ok(asleep.totalMs - blocked.totalMs < 250, '300 ms of idle time must not be counted as work')
   assert.equal(asleep.counts[2], 0)
 })
 
-test('two watches do not disturb each other, and none keeps the process alive', async () => {
+test('monitorEventLoop supports two independent monitors, neither of which keeps the process alive', async () => {
   const first = watchLoopTurns([])
   const second = watchLoopTurns([1, 2, 3])
   await nextTurn()

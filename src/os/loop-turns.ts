@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Duration of the turns of the event loop, during which nothing else can run. Counting in C once per turn costs about
- * 100 ns and wakes nothing up; perf_hooks.monitorEventLoopDelay wakes an idle process 50 times per second.
+ * Measures the duration of event-loop iterations, during which no other work can run. Measuring in C costs about 100 ns
+ * per iteration and causes no wakeups, whereas perf_hooks.monitorEventLoopDelay wakes an idle process 50 times per
+ * second.
  */
 import { bytesOf } from '../lib/bytes.ts'
 import { loadNative } from './native.ts'
@@ -9,11 +10,17 @@ import { loadNative } from './native.ts'
 export type LoopTurns = Readonly<{
   longestMs: number
   totalMs: number
-  /** Turns by duration: up to each bound and above the previous one; the last count is for longer ones. */
+  /**
+   * Non-cumulative histogram of iteration durations. Each count covers the range above the previous bound and up to its
+   * own; the last one covers longer iterations.
+   */
   counts: readonly number[]
 }>
 
-/** Starts counting. Returns a function that reads the counts since then. Throws Fault `noAddon`. */
+/**
+ * Starts measuring event-loop iterations with the given histogram bounds. Returns a function that reads the statistics
+ * collected since then. Throws an OperationalError with code `noAddon`.
+ */
 export function watchLoopTurns(boundsMs: readonly number[]): () => LoopTurns {
   const native = loadNative()
   const turns = native.turnsWatch(bytesOf(Float64Array.from(boundsMs)))

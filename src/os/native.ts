@@ -1,22 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The native part: the types of its functions (src/os/native/addon-*.c), and the path of its file. */
+/** Declares the functions of the native addon (src/os/native/addon-*.c) and loads its binary. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Fault } from '../lib/fault.ts'
 import type { OsFault } from './fault.ts'
 
 declare const handle: unique symbol
-/** An object that only the native part can read. */
+/** An opaque reference to an object owned by the native addon. */
 export type Handle = { readonly [handle]: true }
 
-/** Results that are numbers are 0 or a negative errno, unless noted. Arrays of numbers are passed as their bytes. */
+/**
+ * Functions exported by the native addon. Unless noted otherwise, a numeric result is 0 or a negative errno. Numeric
+ * arrays are passed as their bytes.
+ */
 export type Native = Readonly<{
   neighborOpen(
     pauseMs: number,
     listener: (kind: number, pausedMs: number, key: Uint8Array, index: number, mac: Uint8Array) => void,
   ): Handle | number
   neighborAttach(reflex: Handle, protocol: number, index: number, mac: Uint8Array, filter: Uint8Array): number
-  /** Returns a descriptor to close. */
+  /** Detaches an interface from the fast path and returns its descriptor, which the caller must close. */
   neighborDetach(reflex: Handle, protocol: number, index: number): number
   neighborFilter(reflex: Handle, protocol: number, index: number, filter: Uint8Array): number
   neighborSwap(
@@ -32,13 +35,16 @@ export type Native = Readonly<{
   neighborRead(reflex: Handle, protocol: number, counts: Uint8Array, drops: Uint8Array): number
   neighborBeat(reflex: Handle, withinMs: number): void
   neighborClose(reflex: Handle): void
-  /** Opens a non-blocking packet socket for one EtherType on one interface; a descriptor to read, write and close. */
+  /**
+   * Opens a non-blocking packet socket for one EtherType on one interface. Returns a descriptor that the caller reads,
+   * writes and closes.
+   */
   packetOpen(etherType: number, index: number, filter: Uint8Array): number
-  /** Returns a descriptor to close with `multicastClose`. */
+  /** Opens a socket for joining multicast groups. Returns a descriptor to close with `multicastClose`. */
   multicastOpen(): number
   multicastJoin(descriptor: number, group: Uint8Array, index: number): number
   multicastLeave(descriptor: number, group: Uint8Array, index: number): number
-  /** Returns a descriptor to close with `multicastClose`. */
+  /** Receives all multicast groups on an interface. Returns a descriptor to close with `multicastClose`. */
   multicastJoinAll(index: number): number
   multicastClose(descriptor: number): void
   bfdOpen(
@@ -67,11 +73,14 @@ export type Native = Readonly<{
   ): number
   bfdOrder(reflex: Handle, session: number, numbers: Uint8Array, packet: Uint8Array, expected: Uint8Array): number
   bfdOrderEcho(reflex: Handle, session: number, numbers: Uint8Array): number
-  /** Returns an unused descriptor to close; negative if there is none. */
+  /**
+   * Returns a descriptor that the BFD thread no longer uses and the caller must close, or a negative number if there is
+   * none.
+   */
   bfdUnused(reflex: Handle): number
   bfdSend(reflex: Handle, session: number, packet: Uint8Array): number
   bfdCloseSession(reflex: Handle, session: number): void
-  /** 1: an interface to which the session is bound was deleted. */
+  /** Returns 1 if the interface to which the BFD session is bound was deleted. */
   bfdIsCutOff(reflex: Handle, session: number): number
   bfdRead(reflex: Handle, counts: Uint8Array): void
   bfdReadSession(reflex: Handle, session: number, counts: Uint8Array): void
@@ -82,17 +91,20 @@ export type Native = Readonly<{
   netlinkRequest(protocol: number, request: Uint8Array): Uint8Array | number
   linksWatch(listener: () => void): Handle | number
   linksUnwatch(watch: Handle): void
-  /** The listener is called once for each `routersArm`, and once at the start. */
+  /** Opens a router discovery socket. The listener is called once initially, and once for each `routersArm`. */
   routersOpen(index: number, name: Uint8Array, listener: () => void): Handle | number
   routersArm(routers: Handle): void
-  /** Returns the number of bytes in `out`: sender (16), hop limit (1) and message; 0 if none is waiting. */
+  /**
+   * Reads one message into `out`: sender (16 bytes), hop limit (1 byte) and ICMPv6 message. Returns the total length,
+   * or 0 if no message is waiting.
+   */
   routersRead(routers: Handle, out: Uint8Array): number
   routersSend(routers: Handle, from: Uint8Array, to: Uint8Array, message: Uint8Array): number
   routersClose(routers: Handle): void
   turnsWatch(boundsMs: Uint8Array): Handle
   turnsRead(turns: Handle, out: Uint8Array): void
   peerUser(fd: number): number
-  /** Returns a descriptor to close with `tcpClose`, unless Node has taken it. */
+  /** Opens a TCP socket. Returns a descriptor to close with `tcpClose`, unless Node has taken ownership of it. */
   tcpOpen(version: 4 | 6): number
   tcpPrepare(fd: number, isListening: boolean): number
   tcpSetDevice(fd: number, name: Uint8Array): number
@@ -101,24 +113,33 @@ export type Native = Readonly<{
   tcpSetHops(fd: number, ttl: number, minTtl: number): number
   tcpSetKey(fd: number, ip: Uint8Array, prefixBits: number, key: Uint8Array): number
   tcpBind(fd: number, ip: Uint8Array, port: number, scope: Uint8Array): number
-  /** Returns the length of the headers in `out`. */
+  /** Copies the headers of the connection's saved SYN packet into `out` and returns their length. */
   tcpSyn(fd: number, out: Uint8Array): number
-  /** Opens a second listener on the same port, from which nobody accepts connections. */
+  /** Opens a sink: a second listener on the same port, whose connections are never accepted. */
   tcpPit(fd: number): number
-  /** The filter returns which socket gets a new connection: 0 for the listener, 1 for its pit. */
+  /**
+   * Sets the BPF filter that selects the socket for each new connection. It returns 0 for the listener and 1 for its
+   * sink.
+   */
   tcpChoose(fd: number, filter: Uint8Array): number
   tcpClose(fd: number): void
 }>
 
 let loaded: Native | undefined
 
-/** Loads the native part once per process. Throws Fault `noAddon` if it was not built, or for another machine. */
+/**
+ * Loads the native addon, once per process. Throws an OperationalError with code `noAddon` if it is missing or was
+ * built for another platform.
+ */
 export function loadNative(): Native {
   loaded ??= load(addonPath())
   return loaded
 }
 
-/** Next to the bundle, which is CommonJS and has no import.meta; in a checkout, where tools/build-native puts it. */
+/**
+ * Returns the path of the addon: next to the bundle, which is CommonJS and has no import.meta, or the build output
+ * directory in a checkout.
+ */
 function addonPath(): string {
   return typeof __dirname === 'string'
     ? join(__dirname, 'metallb.node')

@@ -8,7 +8,7 @@ import { keyOf } from './neighbor-protocol.ts'
 
 const MINE = keyOf('2001:db8::1')
 
-/** The parts of a frame that the filter reads. */
+/** Builds a frame that contains only the fields that the filter reads. */
 function frameOf(target: Uint8Array, type = 135): Uint8Array {
   const frame = new Uint8Array(86)
   frame.set([0x86, 0xdd, 0x60], 12)
@@ -32,30 +32,31 @@ const FRAMES: [string, Uint8Array, boolean][] = [
   ['a redirect', frameOf(MINE, 137), false],
   ['an echo request', frameOf(MINE, 128), false],
   ['a solicitation for another address', frameOf(keyOf('2001:db8::2')), false],
-  ['a solicitation for another address of the same group', frameOf(keyOf('2001:db8::1:0:1')), false],
-  ['an address with the same words in another order', frameOf(keyOf('0:1:2001:db8::')), true],
+  ['a solicitation for another address in the same multicast group', frameOf(keyOf('2001:db8::1:0:1')), false],
+  ['an address whose 32-bit words are a permutation of a claimed one', frameOf(keyOf('0:1:2001:db8::')), true],
   ['UDP', withByte(20, 17), false],
-  ['hop-by-hop options in between', withByte(20, 0), false],
+  ['a frame with a hop-by-hop options header', withByte(20, 0), false],
   ['IPv4', withByte(12, 0x08), false],
-  ['a wrong hop limit, which is counted', withByte(21, 64), true],
-  ['a frame cut off inside the target', frameOf(MINE).subarray(0, 77), false],
-  ['a frame cut off behind the target', frameOf(MINE).subarray(0, 78), true],
+  ['a frame with a wrong hop limit, which the fast path counts as a drop,', withByte(21, 64), true],
+  ['a frame truncated within the target address', frameOf(MINE).subarray(0, 77), false],
+  ['a frame truncated after the target address', frameOf(MINE).subarray(0, 78), true],
   ['nothing', new Uint8Array(0), false],
 ]
 for (const [name, frame, expected] of FRAMES) {
-  test(`filter: ${name} ${expected ? 'passes' : 'is dropped'}`, () => {
+  test(`NDP socket filter: ${name} ${expected ? 'passes' : 'is dropped'}`, () => {
     assert.equal(passes(filterFor([MINE]), frame), expected)
   })
 }
 
-test('nothing claimed: nothing passes', () => assert.equal(passes(filterFor([]), frameOf(MINE)), false))
+test('NDP socket filter drops solicitations if no address is claimed', () =>
+  assert.equal(passes(filterFor([]), frameOf(MINE)), false))
 
 /** Only a few bits vary, so that both hits and near misses are frequent. */
 const address = fc
   .tuple(fc.constantFrom('2001:db8::', '2001:db8:0:1::', 'fd00::'), fc.integer({ min: 0, max: 0x3ff }))
   .map(([prefix, low]) => keyOf(`${prefix}${low.toString(16)}`))
 
-test('property: whatever is claimed and however wide the filter, no claimed address is lost', () => {
+test('NDP socket filter passes every claimed address at any prefix limit', () => {
   fc.assert(
     fc.property(
       fc.array(address, { minLength: 1, maxLength: 400 }),
@@ -71,7 +72,7 @@ test('property: whatever is claimed and however wide the filter, no claimed addr
 
 const key = (number: number) => keyOf(`2001:db8::${number.toString(16)}`)
 
-test('property: addresses of one network, up to 256 of them, are told from all others in it', () => {
+test('NDP socket filter distinguishes up to 256 claimed addresses from all others in their subnet', () => {
   const low = fc.integer({ min: 0, max: 0xfff })
   fc.assert(
     fc.property(fc.uniqueArray(low, { maxLength: 256 }), low, (claimed, other) => {
@@ -81,12 +82,12 @@ test('property: addresses of one network, up to 256 of them, are told from all o
   )
 })
 
-test('256 addresses take well under the 841 instructions that the smallest common kernel limit holds', () => {
+test('NDP socket filter for 256 addresses stays well below the smallest common kernel limit of 841 instructions', () => {
   const keys = Array.from({ length: 256 }, (_, i) => key(7 * i))
   assert.ok(filterFor(keys).length <= 400)
 })
 
-test('10,000 addresses in a row are covered by prefixes', () => {
+test('NDP socket filter covers 10,000 consecutive addresses with prefixes', () => {
   const keys = Array.from({ length: 10_000 }, (_, i) => key(i))
   const program = filterFor(keys)
   assert.ok(program.length <= 400)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Joins the groups that requests for claimed IPv6 addresses are sent to: solicited-node multicast (RFC 4291 §2.7.1), on
- * every link where the address is answered. Addresses with the same last three bytes share a group.
+ * Manages membership in the solicited-node multicast groups (RFC 4291 §2.7.1) of claimed IPv6 addresses, on every link
+ * where they are announced. Addresses with the same last three bytes share a group.
  */
 import type { LinkChoice } from '../lib/neighbors.ts'
 import type { Link } from '../lib/net.ts'
@@ -10,12 +10,15 @@ import type { Native } from './native.ts'
 
 const ENOMEM = -12
 const ENODEV = -19
-/** Interval for retries, when the process has no free descriptor or the kernel no memory; both usually end soon. */
+/** Retry interval after a failed join. The usual causes, no free descriptor or no kernel memory, are transient. */
 const RETRY_MS = 1000
-/** Groups to join or leave per turn of the event loop: about 3 ms, because the kernel searches all each time. */
+/**
+ * Maximum number of groups joined or left per event-loop iteration. This takes about 3 ms, because the kernel searches
+ * all memberships each time.
+ */
 const CHANGES_PER_TURN = 64
 
-/** ff02::1:ff00:0, and the number of bytes from the address. */
+/** The solicited-node prefix ff02::1:ff00:0, and the number of trailing bytes that are copied from the address. */
 const GROUP = Uint8Array.of(0xff, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, 0, 0, 0)
 const OWN_BYTES = 3
 
@@ -29,7 +32,10 @@ export class NdpGroups {
     this.#native = native
   }
 
-  /** Joins the groups of the claimed addresses on a link, in slices. Throws Fault if it cannot join the first ones. */
+  /**
+   * Joins the groups of the claimed addresses on a link, in batches. Throws an OperationalError if the first batch
+   * fails.
+   */
   attach(link: Link, claimed: Iterable<readonly [key: Uint8Array, reach: LinkChoice]>): void {
     const groups = new LinkGroups(this.#native, link.index)
     for (const [key, reach] of claimed) if (reaches(reach, link.index)) groups.add(key)
@@ -47,13 +53,13 @@ export class NdpGroups {
     this.#links.delete(index)
   }
 
-  /** A link went down or was deleted, and may be back with its old index. Its groups are left, or joined again. */
+  /** Rejoins the groups of a link that went down or was deleted, because it may have come back with the same index. */
   renew(index: number): void {
     this.#links.get(index)?.renew()
     this.work()
   }
 
-  /** Changes the links on which an address, given as its 16 bytes, is answered. Takes effect with `work`. */
+  /** Updates the links on which an address, given as 16 bytes, is announced. Takes effect with `work`. */
   change(key: Uint8Array, before: LinkChoice | null, after: LinkChoice | null): void {
     for (const [index, groups] of this.#links) {
       if (reaches(after, index) && !reaches(before, index)) groups.add(key)
@@ -61,7 +67,10 @@ export class NdpGroups {
     }
   }
 
-  /** Joins and leaves changed groups: some now, others in later turns. A group that cannot be joined is retried. */
+  /**
+   * Joins and leaves one batch of changed groups, and schedules the rest for later iterations. Failed joins are
+   * retried.
+   */
   work(): void {
     let left = CHANGES_PER_TURN
     for (const groups of this.#links.values()) left -= groups.work(left)
@@ -105,14 +114,14 @@ class LinkGroups {
   /** Number of claimed addresses in each group, and the socket that has joined it. */
   readonly #counts = new Map<number, number>()
   readonly #socketOf = new Map<number, number>()
-  /** Newest first; older ones are full. */
+  /** Sockets that hold the memberships, newest first. The older ones are full. */
   #sockets: number[] = []
-  /** Set if groups could not be joined one by one: then all groups are received. */
+  /** The socket that receives all multicast groups. It is set only if joining individual groups failed. */
   #everything: number | undefined
   readonly #missing = new Set<number>()
   /** Groups to join or leave, depending on `#counts`. */
   readonly #changed = new Set<number>()
-  /** Negative errno if some groups could not be joined in any way; 0 otherwise. */
+  /** Negative errno if some groups could not be joined even with the fallback, otherwise 0. */
   failure = 0
 
   constructor(native: Native, index: number) {
@@ -142,7 +151,7 @@ class LinkGroups {
     return this.#changed.size > 0
   }
 
-  /** Joins and leaves at most `limit` groups. Returns their number. */
+  /** Joins or leaves up to `limit` groups and returns how many were processed. */
   work(limit: number): number {
     let done = 0
     for (const number of this.#changed) {
@@ -209,12 +218,15 @@ class LinkGroups {
     return result
   }
 
-  /** Too many groups are better than too few, although a switch with MLD snooping may still hold messages back. */
+  /**
+   * Falls back to receiving all multicast groups on the link. A switch with MLD snooping may still filter the
+   * solicitations.
+   */
   #joinEverything(): boolean {
     if (this.#everything !== undefined) return true
     const socket = this.#native.multicastJoinAll(this.#index)
     if (socket >= 0) this.#everything = socket
-    return socket >= 0 || socket === ENODEV // a deleted link needs no groups
+    return socket >= 0 || socket === ENODEV // A deleted link needs no groups.
   }
 }
 

@@ -1,21 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Kernel filters that keep requests to other hosts from waking us: classic BPF programs that look up a 32-bit number
- * from the frame among the claimed ones. Few numbers are compared exactly, many by a covering prefix. The table of the
- * reflex makes the final decision, so a filter may pass too much, but never too little.
+ * Builds classic BPF socket filters, so that ARP and NDP requests for other hosts do not wake this process. A filter
+ * looks up a 32-bit key from the frame among those of the claimed addresses. A few keys are compared exactly, and many
+ * by covering prefixes. The fast path's table makes the final decision, so a filter may have false positives but no
+ * false negatives.
  */
 
 /** One BPF instruction: struct sock_filter of <linux/filter.h>. Jumps are the number of instructions to skip. */
 export type Instruction = Readonly<{ code: number; jt: number; jf: number; k: number }>
 
-/** A number passes if its first `prefixBits` bits equal those of one of `values` (ascending, other bits zero). */
+/**
+ * A set of equal-length prefixes that covers a set of 32-bit keys. A key matches if its first `prefixBits` bits equal
+ * those of one of `values`, which are ascending and have all other bits zero.
+ */
 export type Cover = Readonly<{ prefixBits: number; values: readonly number[] }>
 
 export const LOAD_BYTE = 0x30
 export const LOAD_HALF = 0x28
 export const LOAD_WORD = 0x20
 export const AND = 0x54
-/** These two use the index register. */
+/** BPF opcodes that use the index register X. */
 export const XOR_INDEX = 0xac
 export const TO_INDEX = 0x07
 export const JUMP = 0x05
@@ -24,11 +28,11 @@ export const JUMP_GREATER_OR_EQUAL = 0x35
 export const RETURN = 0x06
 
 const ETHER_TYPE_AT = 12
-/** In an ARP frame. */
+/** Byte offsets in an ARP frame. */
 const SENDER_IP_AT = 28
 const TARGET_IP_AT = 38
 const ETHER_TYPE_ARP = 0x0806
-/** In a frame with a message of neighbour discovery. */
+/** Byte offsets in an NDP frame. */
 const NEXT_HEADER_AT = 20
 const TYPE_AT = 54
 const TARGET_AT = 62
@@ -37,16 +41,19 @@ const ICMPV6 = 58
 const SOLICITATION = 135
 const ADVERTISEMENT = 136
 const WHOLE_FRAME = 0xffff_ffff
-/** Number of values to compare one after the other; longer lists are halved. Affects size more than speed. */
+/**
+ * Maximum number of values compared sequentially. Longer lists are split by binary search. This affects program size
+ * more than speed.
+ */
 const CHAIN = 16
-/** Largest conditional jump: jt and jf are bytes. */
+/** Maximum distance of a conditional jump, because jt and jf are single bytes. */
 const REACH = 255
 
 export const EMPTY_COVER: Cover = { prefixBits: 32, values: [] }
 
 /**
- * Returns the longest prefix with which at most `limit` values cover all numbers (ascending, 32 bits, possibly
- * repeated). Up to `limit` numbers, that is 32 bits and therefore exact. With limit 0, everything is covered.
+ * Returns the longest prefixes of which at most `limit` cover all 32-bit keys. The keys must be ascending and may
+ * repeat. For up to `limit` keys the cover is exact (32 bits). With a limit of 0 it matches everything.
  */
 export function cover(numbers: Uint32Array, limit: number): Cover {
   for (let prefixBits = 32; prefixBits > 0; prefixBits--) {
@@ -56,7 +63,7 @@ export function cover(numbers: Uint32Array, limit: number): Cover {
   return { prefixBits: 0, values: [0] }
 }
 
-/** Whether two covers result in the same filter. */
+/** Returns whether two prefix covers produce the same filter. */
 export function sameCover(a: Cover, b: Cover): boolean {
   return (
     a.prefixBits === b.prefixBits &&
@@ -77,29 +84,41 @@ function prefixes(numbers: Uint32Array, prefixBits: number, limit: number): numb
   return values
 }
 
-/** Returns the mask of a prefix as an unsigned number; a shift by 32 would be a shift by 0. */
+/**
+ * Returns the mask of a prefix length as an unsigned number. Length 0 is a special case, because JavaScript treats a
+ * shift by 32 as a shift by 0.
+ */
 function maskOf(prefixBits: number): number {
   return prefixBits === 0 ? 0 : (-1 << (32 - prefixBits)) >>> 0
 }
 
-/** Drops frames with other EtherTypes. A load beyond the end of the frame also drops it, here and elsewhere. */
+/**
+ * Returns BPF instructions that drop frames with any other EtherType. In all filters, a load beyond the end of the
+ * frame also drops it.
+ */
 export function onlyEtherType(etherType: number): Instruction[] {
   return [statement(LOAD_HALF, ETHER_TYPE_AT), ...onlyEqual(etherType)]
 }
 
-/** Drops the frame unless the accumulator has one of these values. */
+/** Returns BPF instructions that drop the frame unless the accumulator has one of the given values. */
 export function onlyEqual(...allowed: readonly number[]): Instruction[] {
   const pass = (k: number, i: number): Instruction => ({ code: JUMP_EQUAL, jt: allowed.length - i, jf: 0, k })
   return [...allowed.map(pass), statement(RETURN, 0)]
 }
 
-/** Passes the frame if the accumulator is covered; takes at most 3 instructions per value. */
+/**
+ * Returns BPF instructions that accept the frame if the accumulator matches the prefix cover. Needs at most 3
+ * instructions per value.
+ */
 export function passCovered({ prefixBits, values }: Cover): Instruction[] {
   const mask = prefixBits === 32 ? [] : [statement(AND, maskOf(prefixBits))]
   return [...mask, ...lookup(values, 0)]
 }
 
-/** Passes the frame if the accumulator is one of `values`; otherwise skips `after` instructions behind this block. */
+/**
+ * Returns BPF instructions that accept the frame if the accumulator is one of `values`, and otherwise skip `after`
+ * instructions past this block.
+ */
 function lookup(values: readonly number[], after: number): Instruction[] {
   if (values.length <= CHAIN) {
     const found = (value: number, i: number): Instruction => ({
@@ -121,14 +140,14 @@ function lookup(values: readonly number[], after: number): Instruction[] {
   return [{ code: JUMP_GREATER_OR_EQUAL, jt: 0, jf: 1, k }, far, ...lower, ...upper]
 }
 
-/** The 32-bit number that the filter looks up for an address of 4 bytes: the address itself. */
+/** Returns the 32-bit BPF filter key of an IPv4 address, which is the address itself. */
 export function arpNumber(address: Uint8Array): number {
   return new DataView(address.buffer, address.byteOffset).getUint32(0)
 }
 
 /**
- * Returns the program that passes only ARP frames whose target or sender (another host with our address) is claimed. 256
- * addresses stay far below the kernel's 4,096 instructions.
+ * Returns a BPF program that accepts only ARP frames whose target or sender address is claimed. A claimed sender
+ * address indicates a conflict. For 256 addresses it stays far below the kernel's limit of 4,096 instructions.
  */
 export function arpFilter(covered: Cover): Instruction[] {
   if (covered.values.length === 0) return [statement(RETURN, 0)]
@@ -144,16 +163,16 @@ export function arpFilter(covered: Cover): Instruction[] {
 }
 
 /**
- * The 32-bit number that the filter looks up for an address of 16 bytes: its four words combined by exclusive or, so that
- * the filter is no longer than that for ARP. Addresses that differ only in their last word, as in a pool, keep their
- * distance, and prefixes cover the combined numbers as well as the addresses.
+ * Returns the 32-bit BPF filter key of an IPv6 address: the XOR of its four words, which keeps the filter no longer
+ * than that for ARP. Addresses that differ only in their low 32 bits, as in a pool, stay close together, so prefixes
+ * cover their keys as well as they would cover the addresses.
  */
 export function ndpNumber(address: Uint8Array): number {
   const view = new DataView(address.buffer, address.byteOffset)
   return (view.getUint32(0) ^ view.getUint32(4) ^ view.getUint32(8) ^ view.getUint32(12)) >>> 0
 }
 
-/** Returns the program that passes only neighbour solicitations and advertisements for claimed addresses. */
+/** Returns a BPF program that accepts only neighbour solicitations and advertisements for claimed addresses. */
 export function ndpFilter(covered: Cover): Instruction[] {
   if (covered.values.length === 0) return [statement(RETURN, 0)]
   return [
@@ -173,12 +192,15 @@ export function ndpFilter(covered: Cover): Instruction[] {
   ]
 }
 
-/** Returns an instruction that does not jump. */
+/** Returns a BPF instruction without conditional jump offsets, like the BPF_STMT macro. */
 export function statement(code: number, k: number): Instruction {
   return { code, jt: 0, jf: 0, k }
 }
 
-/** Returns the program for the kernel: struct sock_filter { u16 code; u8 jt; u8 jf; u32 k; }, little endian here. */
+/**
+ * Encodes a BPF program for the kernel as an array of little-endian struct sock_filter { u16 code; u8 jt; u8 jf; u32 k;
+ * }.
+ */
 export function encodeFilter(program: readonly Instruction[]): Uint8Array {
   const view = new DataView(new ArrayBuffer(program.length * 8))
   for (const [i, { code, jt, jf, k }] of program.entries()) {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One protocol of the native reflex. Keeps its table and kernel filters up to date with the claimed addresses. */
+/**
+ * Keeps the native fast path's address table and BPF filters for one protocol (ARP or NDP) in sync with the claimed
+ * addresses.
+ */
 import { close } from 'node:fs'
 import { bytesOf, parseMac } from '../lib/bytes.ts'
 import { formatIp, parseIp } from '../lib/ip.ts'
@@ -23,15 +26,19 @@ import { NeighborTable } from './neighbor-table.ts'
 
 const ENOMEM = -12
 const ENODEV = -19
-/** Values in a filter. A longer list takes the kernel's memory for socket options and gains little. */
+/**
+ * Maximum number of values in a BPF filter. A longer list uses up the kernel's socket option memory and gains little.
+ */
 const FILTER_LIMIT = 256
-/** Limits to try if the kernel has no memory for the filter (net.core.optmem_max). */
+/** Smaller limits to try if the kernel has no memory for the filter (net.core.optmem_max). */
 const WIDER_LIMITS = [64, 16, 1]
 const NO_FILTER = new Uint8Array(0)
-/** NEIGHBOR_DROPS of src/os/native/neighbor-table.h, including the unused zero. */
+/**
+ * Number of native drop codes, including the unused code 0. Must match NEIGHBOR_DROPS in the native neighbor-table.h.
+ */
 export const DROP_CODES = 11
 
-/** `code` is a value of enum reflex_protocol. */
+/** Parameters of each protocol. `code` is its value in the native addon's protocol enum. */
 const SPOKEN = {
   arp: { code: 0, keyBytes: 4, numberOf: arpNumber, filter: arpFilter },
   ndp: { code: 1, keyBytes: 16, numberOf: ndpNumber, filter: ndpFilter },
@@ -39,11 +46,14 @@ const SPOKEN = {
 
 export type Counted = Readonly<{
   addresses: readonly Readonly<{ ip: string; requests: number; replies: number }>[]
-  /** By native code. */
+  /** Counts of dropped frames, indexed by native drop code. */
   drops: BigUint64Array
 }>
 
-/** Throws Faults: `attach` those such as `noLink` and `linkDown`, the others `system`. */
+/**
+ * Programs the native fast path for ARP or NDP. `attach` throws an OperationalError with a code such as `noLink` or
+ * `linkDown`; the other methods throw with code `system`.
+ */
 export class LinuxProtocol {
   readonly #native: Native
   readonly #handle: Handle
@@ -51,7 +61,7 @@ export class LinuxProtocol {
   readonly #links = new Map<number, Link>()
   readonly table: NeighborTable
   #cover = EMPTY_COVER
-  /** Whether addresses were added or removed since the filters were made. */
+  /** Whether addresses were added or removed since the filters were built. */
   #isOther = false
 
   constructor(native: Native, handle: Handle, protocol: NeighborProtocol) {
@@ -72,18 +82,20 @@ export class LinuxProtocol {
   detach(index: number): void {
     this.#links.delete(index)
     const descriptor = this.#native.neighborDetach(this.#handle, this.#spoken.code, index)
-    // The kernel waits 10 ms for its readers, and a thousand links may go at once: close it in another thread.
+    // Close asynchronously, because the kernel waits 10 ms for the socket's readers and a thousand links may be removed
+    // at once.
     if (descriptor >= 0) close(descriptor, () => {})
   }
 
-  /** Takes effect with `swap`. */
+  /** Sets the links on which an address is announced, or releases it with null. Takes effect with `swap`. */
   set(key: Uint8Array, reach: LinkChoice | null): void {
     this.#isOther = this.table.set(key, reach) || this.#isOther
   }
 
   swap(): void {
     const { keys, firsts, counts, indexes, numbers } = this.table.arrays()
-    // The filter passes a new address before the table has it; a request in between just came too early.
+    // The filter accepts a new address before the table contains it. A request in between is treated as having arrived
+    // before the claim.
     if (this.#isOther) this.#refilter(numbers)
     this.#isOther = false
     const arrays = [keys, bytesOf(firsts), bytesOf(counts), bytesOf(indexes)] as const
@@ -91,7 +103,7 @@ export class LinuxProtocol {
     if (result < 0) throw systemFault(result, `claim ${firsts.length} addresses`)
   }
 
-  /** Returns 0 or a negative errno. */
+  /** Sends a frame on an interface. Returns 0 or a negative errno. */
   send(index: number, frame: Uint8Array): number {
     return this.#native.neighborSend(this.#handle, this.#spoken.code, index, frame)
   }
@@ -110,7 +122,7 @@ export class LinuxProtocol {
     return { addresses, drops }
   }
 
-  /** Sets the filter for these addresses on every link, if it has changed. */
+  /** Rebuilds the BPF filter for the given keys and, if it changed, attaches it on every link. */
   #refilter(numbers: Uint32Array): void {
     const next = cover(numbers, FILTER_LIMIT)
     if (sameCover(this.#cover, next)) return
@@ -118,12 +130,16 @@ export class LinuxProtocol {
     const { code } = this.#spoken
     for (const link of this.#links.values()) {
       const result = this.#widening((filter) => this.#native.neighborFilter(this.#handle, code, link.index, filter))
-      // The link may be gone, which will be reported. Without a filter all frames pass, and nothing is missed.
+      // Ignore a deleted link, which the link monitor will report. Without a filter all frames pass, so nothing is
+      // missed.
       if (result < 0 && result !== ENODEV) throw systemFault(result, `filter on ${link.name}`)
     }
   }
 
-  /** Tries the exact filter first, then wider ones, and finally none, so that all frames of the EtherType pass. */
+  /**
+   * Tries the exact filter first, then coarser ones while the kernel is out of memory, and finally no filter, which
+   * accepts all frames of the EtherType.
+   */
   #widening(attempt: (filter: Uint8Array) => number): number {
     const { numbers } = this.table.arrays()
     const encoded = (program: readonly Instruction[]) => attempt(encodeFilter(program))
@@ -136,12 +152,12 @@ export class LinuxProtocol {
   }
 }
 
-/** Converts an address in canonical text to its 4 or 16 bytes on the wire. */
+/** Converts an IP address in canonical form to its 4 or 16 wire bytes. */
 export function keyOf(text: string): Uint8Array {
   return ipBytes(parseIp(text) ?? UNSPECIFIED)
 }
 
-/** Returns the canonical text of an address of 4 or 16 bytes. */
+/** Formats an IP address of 4 or 16 bytes in canonical form. */
 export function textOf(key: Uint8Array): string {
   return formatIp(readIp(key, key.length === 4 ? 'ipv4' : 'ipv6'))
 }

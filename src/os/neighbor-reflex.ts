@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Answers ARP and neighbour discovery on Linux: tells the native thread which addresses are claimed. */
+/**
+ * The Linux implementation of the ARP and NDP fast path. It passes the claimed addresses to the native thread that
+ * sends the replies.
+ */
 import { formatMac } from '../lib/bytes.ts'
 import {
   ARP_DROPS,
@@ -21,13 +24,13 @@ import { NdpGroups } from './ndp-groups.ts'
 import { keyOf, LinuxProtocol, textOf } from './neighbor-protocol.ts'
 
 const ECANCELED = -125
-/** Values of enum reflex_event_kind in src/os/native/neighbor-reflex.h. */
+/** Event kinds of the native neighbour thread. The values must match its C enum. */
 const EVENT_SUSPENDED = 0
 const EVENT_LINK_DOWN = 2
 
 /**
- * Starts the reflex. If the process was stopped for longer than `pauseMs`, it stays silent until `confirm`; 0 disables
- * this. Throws Fault `noCapability` or `noAddon`.
+ * Starts the native thread that replies to ARP and NDP. After a process pause longer than `pauseMs`, it stops replying
+ * until `confirm` is called; 0 disables this. Throws an OperationalError with code `noCapability` or `noAddon`.
  */
 export function openNeighborReflex({ pauseMs }: { pauseMs: number }): NeighborReflex {
   return new LinuxNeighborReflex(pauseMs)
@@ -85,7 +88,7 @@ class LinuxNeighborReflex implements NeighborReflex {
       protocol.set(key, reach)
       changed.add(protocol)
     }
-    // Update the tables first, because thousands of groups take the kernel a tenth of a second.
+    // Update the tables first, because joining thousands of multicast groups takes the kernel a tenth of a second.
     for (const protocol of changed) protocol.swap()
     for (const move of moves) this.#groups.change(...move)
     if (moves.length > 0) this.#groups.work()
@@ -120,7 +123,7 @@ class LinuxNeighborReflex implements NeighborReflex {
   }
 }
 
-/** Returns drops by name. The native codes start at 1, in the order of the names. */
+/** Returns the drop counters by name. The native codes start at 1 and follow the order of `names`. */
 function named<Name extends string>(names: readonly Name[], drops: BigUint64Array): Record<Name, number> {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the border: one entry for each name
   return Object.fromEntries(names.map((name, i) => [name, Number(drops[i + 1])])) as Record<Name, number>

@@ -11,17 +11,17 @@ const WIDTHS: [string, number][] = [
   ['IPv6', 16],
 ]
 
-/** A few addresses that differ in their first byte, their last, or both. */
+/** Builds one of a small set of addresses that differ in their first byte, their last byte, or both. */
 function keyOf(width: number, number: number): Uint8Array {
   const key = new Uint8Array(width)
   key[0] = number >> 4
   key[width - 1] = number & 15
   return key
 }
-/** Not unique: many addresses have the same number. */
+/** Returns a filter key that many addresses share. */
 const numberOf = (key: Uint8Array) => (key[0] ?? 0) ^ (key.at(-1) ?? 0)
 
-/** Reads the arrays as the native part does. */
+/** Reads the table's arrays as the native addon does. */
 function contents(table: NeighborTable, width: number): [string, LinkChoice][] {
   const { keys, firsts, counts, indexes } = table.arrays()
   return Array.from(firsts, (first, i) => [
@@ -37,7 +37,7 @@ const reach = fc.oneof(
 )
 
 for (const [name, width] of WIDTHS) {
-  test(`property, ${name}: the arrays hold, ascending, what a plain map would`, () => {
+  test(`NeighborTable matches a sorted Map after arbitrary changes to ${name} addresses`, () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.integer({ min: 0, max: 255 }), reach), { maxLength: 400 }), (changes) => {
         const table = new NeighborTable(width, numberOf)
@@ -63,7 +63,7 @@ for (const [name, width] of WIDTHS) {
   })
 }
 
-test('lists of links that nobody uses any more do not pile up', () => {
+test('NeighborTable compacts link lists that are no longer used', () => {
   const table = new NeighborTable(4, numberOf)
   table.set(keyOf(4, 7), [1, 2])
   for (let i = 0; i < 3000; i++) {
@@ -78,7 +78,7 @@ test('lists of links that nobody uses any more do not pile up', () => {
 })
 
 for (const [name, width] of WIDTHS) {
-  test(`one changed ${name} address among 10,000 takes far less than a millisecond`, () => {
+  test(`NeighborTable updates one of 10,000 ${name} addresses in under 0.5 ms`, () => {
     const wide = (number: number) => {
       const key = new Uint8Array(width)
       new DataView(key.buffer).setUint32(width - 4, number)

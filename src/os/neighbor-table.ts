@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The claimed addresses in the form of the native table (src/os/native/neighbor-table.h): parallel arrays, sorted by
- * address, and the numbers that the kernel filter looks up. A change moves memory but allocates none, so it takes
- * microseconds among thousands of addresses.
+ * Stores the claimed addresses in the layout of the native neighbour table (neighbor-table.h): parallel arrays sorted
+ * by address, plus the keys for the BPF filter. A change moves memory without allocating, so it takes microseconds even
+ * with thousands of addresses.
  */
 import type { LinkChoice } from '../lib/neighbors.ts'
 
-/** NEIGHBOR_EVERYWHERE: all links. */
+/** Marks an address that is announced on all links (NEIGHBOR_EVERYWHERE in C). */
 const EVERYWHERE = 0xffff_ffff
-/** Unused lists of links are kept until the lists have more numbers than this. */
+/** Unused link lists are removed once all lists together have more entries than this. */
 const COMPACT_ABOVE = 4096
 const FIRST_CAPACITY = 64
 
@@ -17,7 +17,10 @@ export type NeighborArrays = Readonly<{
   firsts: Uint32Array
   counts: Uint32Array
   indexes: Int32Array
-  /** `numberOf` each address, for the filter: ascending, so in another order than the rest, and maybe repeated. */
+  /**
+   * The BPF filter key of each address. The keys are ascending, so their order differs from the other arrays, and they
+   * may repeat.
+   */
   numbers: Uint32Array
 }>
 
@@ -32,14 +35,16 @@ export class NeighborTable {
   #indexes: number[] = []
   #firstOf = new Map<string, number>()
 
-  /** Creates a table for addresses of `keyBytes` bytes, and a filter that looks up `numberOf` each. */
+  /**
+   * Creates a table for addresses of `keyBytes` bytes. The given function computes the BPF filter key of an address.
+   */
   constructor(keyBytes: number, numberOf: (key: Uint8Array) => number) {
     this.#keyBytes = keyBytes
     this.#numberOf = numberOf
     this.#keys = new Uint8Array(FIRST_CAPACITY * keyBytes)
   }
 
-  /** Claims an address, by its bytes, or changes its links; null releases it. True: the set of addresses changed. */
+  /** Claims an address or changes its links; null releases it. Returns whether the set of addresses changed. */
   set(key: Uint8Array, reach: LinkChoice | null): boolean {
     const at = this.#find(key)
     const there = at < this.#length && this.#compare(at, key) === 0
@@ -53,13 +58,13 @@ export class NeighborTable {
     return !there
   }
 
-  /** Returns the links on which an address is answered; null if it is not claimed. */
+  /** Returns the links on which an address is announced, or null if it is not claimed. */
   get(key: Uint8Array): LinkChoice | null {
     const at = this.#find(key)
     return at < this.#length && this.#compare(at, key) === 0 ? this.#reach(at) : null
   }
 
-  /** Yields every address as its bytes (valid until the next change), and its links. */
+  /** Yields each address with its links. The address bytes are valid until the next change. */
   *[Symbol.iterator](): Generator<readonly [key: Uint8Array, reach: LinkChoice]> {
     for (let at = 0; at < this.#length; at++) {
       yield [this.#keys.subarray(at * this.#keyBytes, (at + 1) * this.#keyBytes), this.#reach(at)]
@@ -120,7 +125,7 @@ export class NeighborTable {
     this.#length--
   }
 
-  /** Shifts everything from index `from` to the adjacent index `to`; there must be room. */
+  /** Shifts all entries from index `from` to the adjacent index `to`. The arrays must have enough capacity. */
   #move(from: number, to: number): void {
     const bytes = this.#keyBytes
     this.#keys.copyWithin(to * bytes, from * bytes, this.#length * bytes)
@@ -137,7 +142,7 @@ export class NeighborTable {
     this.#numbers = grown(this.#numbers)
   }
 
-  /** Returns the position of a list of links; equal lists share one. */
+  /** Returns the offset of a link list in `#indexes`, adding it if necessary. Equal lists share one offset. */
   #intern(links: readonly number[]): number {
     const key = links.join()
     const known = this.#firstOf.get(key)

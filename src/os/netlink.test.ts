@@ -10,7 +10,7 @@ const header = (length: string, type: string) => `${length} ${type} 0200 0100000
 const info = (hardware: string, index: string, flags: string) => `00 00 ${hardware} ${index} ${flags} 00000000`
 const name = (hex: string) => `${(4 + hex.length / 2).toString(16).padStart(2, '0')}00 0300 ${hex}`
 
-// Based on rtnetlink(7). The bond member and the VLAN are what a kernel with these features sends.
+// These vectors follow rtnetlink(7). The bond member and the VLAN match what a kernel with those features sends.
 const ETH0 = `${header('38000000', '1000')} ${info('0100', '02000000', '43100100')} ${name('6574683000')} 000000 0a00 0100 020000000001 0000`
 const BOND_MEMBER = `${header('40000000', '1000')} ${info('0100', '03000000', '43180100')} ${name('6574683100')} 000000 0a00 0100 020000000001 0000 0800 0a00 09000000`
 const TUNNEL = `${header('34000000', '1000')} ${info('0003', '04000000', 'c1000000')} ${name('74756e3000')} 000000 0800 0100 c6336401`
@@ -18,7 +18,7 @@ const DONE = `${header('14000000', '0300')} 00000000`
 
 const ETHERNET = buildLink({ mtu: 0 })
 
-/** rtattr: length, type, value, padding. */
+/** Encodes an rtattr in hex: length, type, value and padding. */
 const attribute = (type: number, hex: string) => {
   const value = toHex(fromHex(hex))
   const length = 4 + value.length / 2
@@ -26,7 +26,7 @@ const attribute = (type: number, hex: string) => {
   return `${length.toString(16).padStart(2, '0')}00${type.toString(16).padStart(2, '0')}00${value}${padding}`
 }
 const textHex = (text: string) => toHex(new TextEncoder().encode(`${text}\0`))
-/** IFLA_LINKINFO with IFLA_INFO_KIND and, for a member, IFLA_INFO_SLAVE_KIND. */
+/** Encodes IFLA_LINKINFO with IFLA_INFO_KIND and, for a member link, IFLA_INFO_SLAVE_KIND. */
 const kind = (own: string, memberOf = '') =>
   attribute(18, (own && attribute(1, textHex(own))) + (memberOf && attribute(4, textHex(memberOf))))
 const linkMessage = (index: string, flags: string, attributes: string) => {
@@ -39,68 +39,68 @@ const MAC = attribute(1, '020000000001')
 const named = (text: string) => attribute(3, textHex(text))
 
 /**
- * Links on top of others or inside them. Written by hand from the layout in linux/if_link.h, not captured: the kernels
- * of these tests have no 802.1Q, bonding or VRF.
+ * Links that are stacked on or enslaved to other links. The vectors were written by hand from linux/if_link.h, because
+ * the test kernels have no 802.1Q, bonding or VRF support.
  */
 const STACKED: [string, string, Link][] = [
   [
-    'a link with its MTU',
+    'the MTU of a link',
     linkMessage('02000000', '43100100', `${named('eth0')}${MAC}${attribute(4, '28230000')}`),
     { ...ETHERNET, mtu: 9000 },
   ],
   [
-    'a VLAN on an Ethernet link: a link of its own',
+    'a VLAN on an Ethernet link as a separate link',
     linkMessage('05000000', '43100100', `${named('eth0.5')}${MAC}${ON_LINK_2}${kind('vlan')}`),
     { ...ETHERNET, index: 5, name: 'eth0.5' },
   ],
   [
-    'a VLAN whose link has lost its carrier',
+    'a VLAN whose parent link has lost carrier',
     linkMessage('05000000', '03100000', `${named('eth0.5')}${MAC}${ON_LINK_2}${kind('vlan')}`),
     { ...ETHERNET, index: 5, name: 'eth0.5', carrier: false },
   ],
   [
-    'a bond: it talks for its members',
+    'a bond as an ordinary Ethernet link',
     linkMessage('09000000', '43140100', `${named('bond0')}${MAC}${kind('bond')}`),
     { ...ETHERNET, index: 9, name: 'bond0' },
   ],
   [
-    'a bond without members: the kernel takes its carrier',
+    'a bond without members as having no carrier',
     linkMessage('09000000', '03140000', `${named('bond0')}${MAC}${kind('bond')}`),
     { ...ETHERNET, index: 9, name: 'bond0', carrier: false },
   ],
   [
-    'a member of the bond',
+    'a bond member with its master',
     linkMessage('03000000', '43180100', `${named('eth1')}${MAC}${IN_LINK_9}${kind('', 'bond')}`),
     { ...ETHERNET, index: 3, name: 'eth1', hasMaster: true, master: 9 },
   ],
   [
-    'a VLAN that is a member of a bridge',
+    'a VLAN that is a bridge port',
     linkMessage('05000000', '43110100', `${named('eth0.5')}${MAC}${ON_LINK_2}${IN_LINK_9}${kind('vlan', 'bridge')}`),
     { ...ETHERNET, index: 5, name: 'eth0.5', hasMaster: true, master: 9 },
   ],
   [
-    'a macvlan',
+    'a macvlan link',
     linkMessage('06000000', '43100100', `${named('mv0')}${MAC}${ON_LINK_2}${kind('macvlan')}`),
     { ...ETHERNET, index: 6, name: 'mv0' },
   ],
   [
-    'a member of a VRF',
+    'a VRF member with its master',
     linkMessage('03000000', '43100100', `${named('eth1')}${MAC}${IN_LINK_9}${kind('', 'vrf')}`),
     { ...ETHERNET, index: 3, name: 'eth1', hasMaster: true, master: 9 },
   ],
   [
-    'a VRF: NOARP',
+    'a VRF device with the NOARP flag',
     linkMessage('09000000', 'c1040100', `${named('red')}${MAC}${kind('vrf')}`),
     { ...ETHERNET, index: 9, name: 'red', isVrf: true, broadcast: false, multicast: false, noArp: true },
   ],
 ]
 for (const [title, hex, expected] of STACKED) {
-  test(`links: ${title}`, () => assert.deepEqual(decodeLinks(fromHex(hex)), [expected]))
+  test(`decodeLinks parses ${title}`, () => assert.deepEqual(decodeLinks(fromHex(hex)), [expected]))
 }
 
 const link = (fields: Partial<Link>): Link => ({ ...ETHERNET, ...fields })
 
-/** An address of link 2: flags of the header, scope, and the attributes after it. */
+/** Encodes an RTM_NEWADDR message, by default for link 2, from the header flags, the scope and the attributes. */
 const address = (flags: string, scope: string, attributes: string, index = '02000000', family = '0a') => {
   const bytes = (16 + 8 + fromHex(attributes).length).toString(16).padStart(2, '0')
   return `${header(`${bytes}000000`, '1400')} ${family} 40 ${flags} ${scope} ${index} ${attributes}`
@@ -108,7 +108,7 @@ const address = (flags: string, scope: string, attributes: string, index = '0200
 const ip6 = (type: string, hex: string) => `1400 ${type} ${hex}`
 const allFlags = (hex: string) => `0800 0800 ${hex}`
 const ip4 = (type: string, hex: string) => `0800 ${type} ${hex}`
-/** An IPv4 address of link 2: flags of the header, and the length of its prefix. */
+/** Encodes an IPv4 address message for link 2 from the prefix length, the header flags and the attributes. */
 const address4 = (bits: string, flags: string, attributes: string) =>
   address(flags, '00', attributes, '02000000', '02').replace(' 02 40 ', ` 02 ${bits} `)
 const GLOBAL_1 = '20010db8000000000000000000000001'
@@ -116,70 +116,82 @@ const GLOBAL_2 = '20010db8000000010000000000000002'
 const FE80_1 = 'fe800000000000000000000000000001'
 const FE80_2 = 'fe800000000000000000000000000002'
 
-/** Addresses of ETH0, and the resulting link-local address. */
+/** Address messages for ETH0, each with the expected link-local address. */
 const ADDRESSES: [string, string, string | null][] = [
-  ['a link-local address', address('80', 'fd', `${ip6('0100', FE80_2)} ${allFlags('80000000')}`), 'fe80::2'],
-  ['one without the 32-bit flags', address('80', 'fd', ip6('0100', FE80_2)), 'fe80::2'],
-  ['one that is still being checked', address('c0', 'fd', `${ip6('0100', FE80_2)} ${allFlags('c0000000')}`), null],
-  ['one that is checked, by the flags of the header', address('40', 'fd', ip6('0100', FE80_2)), null],
-  ['one that somebody else has', address('88', 'fd', `${ip6('0100', FE80_2)} ${allFlags('88000000')}`), null],
-  ['a deprecated one', address('a0', 'fd', `${ip6('0100', FE80_2)} ${allFlags('a0000000')}`), 'fe80::2'],
-  ['a global address', address('80', '00', ip6('0100', '20010db8000000000000000000000001')), null],
-  ['a peer: ours is the local one', address('80', 'fd', `${ip6('0100', FE80_1)} ${ip6('0200', FE80_2)}`), 'fe80::2'],
+  ['uses a permanent address', address('80', 'fd', `${ip6('0100', FE80_2)} ${allFlags('80000000')}`), 'fe80::2'],
+  ['uses an address without the IFA_FLAGS attribute', address('80', 'fd', ip6('0100', FE80_2)), 'fe80::2'],
+  ['ignores a tentative address', address('c0', 'fd', `${ip6('0100', FE80_2)} ${allFlags('c0000000')}`), null],
+  ['ignores an address that the header flags mark as tentative', address('40', 'fd', ip6('0100', FE80_2)), null],
   [
-    'two: the lower, whatever the order',
+    'ignores an address that failed duplicate address detection',
+    address('88', 'fd', `${ip6('0100', FE80_2)} ${allFlags('88000000')}`),
+    null,
+  ],
+  ['uses a deprecated address', address('a0', 'fd', `${ip6('0100', FE80_2)} ${allFlags('a0000000')}`), 'fe80::2'],
+  ['ignores a global address', address('80', '00', ip6('0100', '20010db8000000000000000000000001')), null],
+  [
+    'uses the local end of a point-to-point address',
+    address('80', 'fd', `${ip6('0100', FE80_1)} ${ip6('0200', FE80_2)}`),
+    'fe80::2',
+  ],
+  [
+    'uses the lower of two addresses, regardless of their order',
     `${address('80', 'fd', ip6('0100', FE80_2))} ${address('80', 'fd', ip6('0100', FE80_1))}`,
     'fe80::1',
   ],
   [
-    'the lower one not usable',
+    'uses the higher of two addresses if the lower one is tentative',
     `${address('80', 'fd', ip6('0100', FE80_2))} ${address('40', 'fd', ip6('0100', FE80_1))}`,
     'fe80::2',
   ],
-  ['an address of another link', address('80', 'fd', ip6('0100', FE80_2), '03000000'), null],
-  ['an IPv4 address', address('80', 'fd', '0800 0100 a9fe0001', '02000000', '02'), null],
-  ['an address of four bytes', address('80', 'fd', '0800 0100 fe800001'), null],
-  ['no address', address('80', 'fd', ''), null],
+  ['ignores an address of another link', address('80', 'fd', ip6('0100', FE80_2), '03000000'), null],
+  ['ignores an IPv4 address', address('80', 'fd', '0800 0100 a9fe0001', '02000000', '02'), null],
+  ['ignores an IPv6 address of four bytes', address('80', 'fd', '0800 0100 fe800001'), null],
+  ['ignores a message without an address', address('80', 'fd', ''), null],
 ]
 for (const [title, hex, linkLocal] of ADDRESSES) {
-  test(`addresses: ${title}`, () => {
+  test(`decodeLinks, when selecting the link-local address, ${title}`, () => {
     const [decoded] = decodeLinks(fromHex(ETH0 + hex))
     assert.equal(decoded?.linkLocal, linkLocal)
   })
 }
 
-/** The other addresses of ETH0. */
+/** Address messages for ETH0, each with the expected addresses other than IPv6 link-local. */
 const OTHERS: [string, string, readonly (readonly [string, number])[]][] = [
   ['none', '', []],
   ['IPv4', address4('18', '80', `${ip4('0100', 'c0000201')} ${ip4('0200', 'c0000201')}`), [['192.0.2.1', 24]]],
-  ['a secondary one', address4('18', '81', ip4('0200', 'c0000201')), [['192.0.2.1', 24]]],
-  ['IPv4 that a neighbour disputes', address4('18', '88', ip4('0200', 'c0000201')), []],
-  ['IPv4 link-local', address4('10', '80', ip4('0200', 'a9fe0001')), [['169.254.0.1', 16]]],
+  ['includes a secondary IPv4 address', address4('18', '81', ip4('0200', 'c0000201')), [['192.0.2.1', 24]]],
+  ['omits an IPv4 address that failed duplicate address detection', address4('18', '88', ip4('0200', 'c0000201')), []],
+  ['includes an IPv4 link-local address', address4('10', '80', ip4('0200', 'a9fe0001')), [['169.254.0.1', 16]]],
   [
-    'IPv4 with a peer in the same prefix',
+    'keeps the prefix length of an IPv4 address whose peer is in the same subnet',
     address4('1f', '80', `${ip4('0100', 'c0000201')} ${ip4('0200', 'c0000200')}`),
     [['192.0.2.0', 31]],
   ],
   [
-    'IPv4 with a peer elsewhere',
+    'uses /32 for an IPv4 address whose peer is in another subnet',
     address4('18', '80', `${ip4('0100', 'c6336401')} ${ip4('0200', 'c0000201')}`),
     [['192.0.2.1', 32]],
   ],
-  ['a prefix of 33 bits', address4('21', '80', ip4('0200', 'c0000201')), [['192.0.2.1', 32]]],
+  [
+    'uses /32 for an invalid IPv4 prefix length of 33',
+    address4('21', '80', ip4('0200', 'c0000201')),
+    [['192.0.2.1', 32]],
+  ],
   ['IPv6', address('80', '00', ip6('0100', GLOBAL_1)), [['2001:db8::1', 64]]],
   [
-    'IPv6 with a peer elsewhere',
+    'uses /128 for an IPv6 address whose peer is in another subnet',
     address('80', '00', `${ip6('0100', GLOBAL_1)} ${ip6('0200', GLOBAL_2)}`),
     [['2001:db8:0:1::2', 128]],
   ],
-  ['IPv6 that is still being checked', address('c0', '00', ip6('0100', GLOBAL_1)), []],
-  ['IPv6 that somebody else has', address('88', '00', ip6('0100', GLOBAL_1)), []],
-  ['IPv6 link-local', address('80', 'fd', ip6('0100', FE80_1)), []],
-  ['of another link', address('80', '00', ip6('0100', GLOBAL_1), '03000000'), []],
-  ['of an unknown family', address('80', '00', ip6('0100', GLOBAL_1), '02000000', '1c'), []],
-  ['IPv4 of 16 bytes', address4('18', '80', ip6('0200', GLOBAL_1)), []],
+  ['omits a tentative IPv6 address', address('c0', '00', ip6('0100', GLOBAL_1)), []],
+  ['omits an IPv6 address that failed duplicate address detection', address('88', '00', ip6('0100', GLOBAL_1)), []],
+  ['omits an IPv6 link-local address', address('80', 'fd', ip6('0100', FE80_1)), []],
+  ['omits an address of another link', address('80', '00', ip6('0100', GLOBAL_1), '03000000'), []],
+  ['omits an address of an unknown family', address('80', '00', ip6('0100', GLOBAL_1), '02000000', '1c'), []],
+  ['omits an IPv4 address of 16 bytes', address4('18', '80', ip6('0200', GLOBAL_1)), []],
   [
-    'several, in their order',
+    "preserves the kernel's order",
     [
       address4('18', '80', ip4('0200', 'c0000202')),
       address4('18', '80', ip4('0200', 'c0000201')),
@@ -195,7 +207,7 @@ const OTHERS: [string, string, readonly (readonly [string, number])[]][] = [
   ],
 ]
 for (const [title, hex, expected] of OTHERS) {
-  test(`addresses but link-local: ${title}`, () => {
+  test(`decodeLinks address list: ${title}`, () => {
     const [decoded] = decodeLinks(fromHex(ETH0 + hex))
     assert.deepEqual(
       decoded?.addresses.map((one) => [one.address, one.prefixBits]),
@@ -204,22 +216,22 @@ for (const [title, hex, expected] of OTHERS) {
   })
 }
 
-test('addresses: a message cut anywhere gives no address and no error', () => {
+test('decodeLinks ignores a truncated address message without throwing', () => {
   const whole = fromHex(ETH0 + address('80', 'fd', ip6('0100', FE80_2)))
   for (let length = fromHex(ETH0).length; length < whole.length; length++)
     assert.deepEqual(decodeLinks(whole.subarray(0, length)), [link({})])
 })
 
 const VECTORS: [string, string, Link[]][] = [
-  ['an Ethernet link with cable', ETH0, [link({})]],
-  ['a member of a bond', BOND_MEMBER, [link({ index: 3, name: 'eth1', hasMaster: true, master: 9 })]],
+  ['parses an Ethernet link with carrier', ETH0, [link({})]],
+  ['parses a bond member', BOND_MEMBER, [link({ index: 3, name: 'eth1', hasMaster: true, master: 9 })]],
   [
-    'a tunnel: no Ethernet address, no ARP',
+    'parses a tunnel without a MAC address and with NOARP',
     TUNNEL,
     [link({ index: 4, name: 'tun0', mac: null, carrier: false, broadcast: false, noArp: true, multicast: false })],
   ],
   [
-    'messages in a row, the last none of a link',
+    'parses consecutive messages and skips the final NLMSG_DONE',
     `${ETH0}${TUNNEL}${DONE}`,
     [
       link({}),
@@ -227,28 +239,28 @@ const VECTORS: [string, string, Link[]][] = [
     ],
   ],
   ['nothing', '', []],
-  ['a message that claims no length', header('00000000', '1000'), []],
+  ['stops at a message with length 0', header('00000000', '1000'), []],
   [
-    'an attribute that claims no length',
+    'stops at an attribute with length 0',
     `${header('24000000', '1000')} ${info('0100', '02000000', '43100100')} 0000 0300`,
     [],
   ],
 ]
 for (const [title, hex, expected] of VECTORS) {
-  test(`links: ${title}`, () => assert.deepEqual(decodeLinks(fromHex(hex)), expected))
+  test(`decodeLinks: ${title}`, () => assert.deepEqual(decodeLinks(fromHex(hex)), expected))
 }
 
-test('links: a message cut anywhere gives no link and no error', () => {
+test('decodeLinks ignores a truncated link message without throwing', () => {
   const whole = fromHex(ETH0)
   for (let length = 0; length < whole.length; length++) assert.deepEqual(decodeLinks(whole.subarray(0, length)), [])
 })
 
-/** struct ifa_cacheinfo with this creation time, one byte of hundredths of a second. */
+/** Encodes struct ifa_cacheinfo with a one-byte creation time in hundredths of a second. */
 const createdAt = (hex: string) => `1400 0600 ffffffff ffffffff ${hex}000000 ${hex}000000`
 
 for (const { title, hex, hasVrrp = false, expected } of [
   {
-    title: 'prefers a link-local address that was checked for duplicates',
+    title: 'prefers a link-local address that passed duplicate address detection',
     hex: `${address('82', 'fd', ip6('0100', FE80_1))} ${address('80', 'fd', ip6('0100', FE80_2))}`,
     hasVrrp: true,
     expected: { linkLocal: 'fe80::2' },
@@ -259,24 +271,24 @@ for (const { title, hex, hasVrrp = false, expected } of [
     expected: { linkLocal: 'fe80::2' },
   },
   {
-    title: 'marks a nodad link-local address while a VRRP daemon runs',
+    title: 'marks a nodad link-local address as possibly floating while a VRRP daemon runs',
     hex: address('82', 'fd', ip6('0100', FE80_1)),
     hasVrrp: true,
     expected: { linkLocal: 'fe80::1', linkLocalMayFloat: true },
   },
   {
-    title: 'marks a deprecated address',
+    title: 'marks a deprecated address as possibly floating',
     hex: address4('18', 'a0', ip4('0200', 'c0000201')),
     expected: { addresses: [{ address: '192.0.2.1', prefixBits: 24, mayFloat: true }] },
   },
   {
-    title: 'marks a static address while a VRRP daemon runs',
+    title: 'marks a static address as possibly floating while a VRRP daemon runs',
     hex: address4('18', '80', ip4('0200', 'c0000201')),
     hasVrrp: true,
     expected: { addresses: [{ address: '192.0.2.1', prefixBits: 24, mayFloat: true }] },
   },
   {
-    title: 'does not mark a DHCP lease while a VRRP daemon runs',
+    title: 'does not mark a DHCP address as floating while a VRRP daemon runs',
     hex: address4('18', '00', ip4('0200', 'c0000201')),
     hasVrrp: true,
     expected: { addresses: [{ address: '192.0.2.1', prefixBits: 24 }] },

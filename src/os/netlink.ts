@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decodes messages of the kernel about links and their addresses (rtnetlink(7)). Numbers are in the machine's byte
- * order, which is little endian on both supported architectures.
+ * Decodes the kernel's netlink messages about links and their addresses (rtnetlink(7)). Numbers are in host byte order,
+ * which is little endian on both supported architectures.
  *
  *   nlmsghdr   u32 length · u16 type · u16 flags · u32 sequence · u32 port
  *   ifinfomsg  u8 family · u8 – · u16 hardware type · i32 index · u32 flags · u32 change mask
@@ -36,7 +36,7 @@ const FLAG_NOARP = 1 << 7
 const FLAG_MULTICAST = 1 << 12
 const FLAG_LOWER_UP = 1 << 16
 
-/** The kernel's numbers of the address families: AF_INET and AF_INET6. */
+/** The kernel's address family numbers, AF_INET and AF_INET6. */
 export const FAMILY_NUMBERS = { ipv4: 2, ipv6: 10 } as const
 export const FAMILIES = new Map<number | undefined, Family>([
   [2, 'ipv4'],
@@ -58,8 +58,8 @@ const NO_LIFETIME = 0x80
 const NOT_USABLE = 0x08 | 0x40
 
 /**
- * Returns the links in a series of messages, each with its usable addresses: one link-local address, and the others
- * in their order. Skips other messages, and a truncated one at the end. `hasVrrp`: a VRRP daemon runs on this machine.
+ * Decodes the links in a netlink dump, each with its usable addresses: one link-local address, and the others in kernel
+ * order. Skips other message types and a truncated final message. Set `hasVrrp` if a VRRP daemon runs on this machine.
  */
 export function decodeLinks(bytes: Uint8Array, { hasVrrp = false } = {}): Link[] {
   const links: Link[] = []
@@ -79,7 +79,7 @@ export function decodeLinks(bytes: Uint8Array, { hasVrrp = false } = {}): Link[]
   })
 }
 
-/** Yields the type and the body of each message. Skips a truncated one at the end. */
+/** Yields the type and body of each netlink message. Skips a truncated final message. */
 export function* splitMessages(bytes: Uint8Array): Generator<Readonly<{ type: number; body: Uint8Array }>> {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
@@ -90,7 +90,7 @@ export function* splitMessages(bytes: Uint8Array): Generator<Readonly<{ type: nu
   }
 }
 
-/** Encodes a request from its fixed header and its attributes, whose lengths must be multiples of 4 bytes. */
+/** Encodes a netlink request from its fixed header and its attributes, whose lengths must be multiples of 4 bytes. */
 export function encodeRequest(
   { type, isDump }: Readonly<{ type: number; isDump: boolean }>,
   header: Uint8Array,
@@ -104,7 +104,7 @@ export function encodeRequest(
   return message
 }
 
-/** Encodes an unsigned 32-bit number. */
+/** Encodes an unsigned 32-bit number in host byte order. */
 export function encodeNumber(value: number): Uint8Array {
   return new Uint8Array(Uint32Array.of(value).buffer)
 }
@@ -117,10 +117,11 @@ function noteAddress(bytes: Uint8Array, found: Map<number, Addresses>, hasVrrp: 
   if (bytes.length < ADDR_BYTES || !family) return
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const attributes = decodeAttributes(bytes.subarray(ADDR_BYTES))
-  // With a peer (ip address add A peer B), ADDRESS is the peer's and LOCAL ours; otherwise one may be missing.
+  // With a peer (ip address add A peer B), IFA_ADDRESS is the peer's address and IFA_LOCAL the local one. Otherwise
+  // either may be missing.
   const [address, local] = [ADDR_ADDRESS, ADDR_LOCAL].map((type) => ipOf(attributes.get(type), family))
   const own = local ?? address
-  // The header has room for eight bits of the flags, and kernels before 3.14 send only these.
+  // The header holds only the low eight flag bits, and kernels before 3.14 send only those.
   const flags = readNumber(attributes.get(ADDR_FLAGS)) ?? view.getUint8(2)
   if (!own || (flags & NOT_USABLE) !== 0) return
   const index = view.getUint32(4, true)
@@ -141,26 +142,33 @@ function noteAddress(bytes: Uint8Array, found: Map<number, Addresses>, hasVrrp: 
 }
 
 /**
- * A link gets its own link-local address when it comes up, and checks it for duplicates. A floating one, such as VRRP's
- * fe80::1, comes later and skips that check. The lower address breaks ties, so that the kernel's order does not matter.
+ * Returns whether one link-local address is more likely to be permanent than another. A link gets its permanent address
+ * when it comes up, with duplicate address detection. A floating one, such as VRRP's fe80::1, is added later and skips
+ * that check. The lower address breaks ties, so that the kernel's order does not matter.
  */
 function isPreferred(one: LinkLocal, other: LinkLocal): boolean {
   if (one.skipsDad !== other.skipsDad) return other.skipsDad
   return one.createdCs === other.createdCs ? one.ip.bits < other.ip.bits : one.createdCs < other.createdCs
 }
 
-/** The kernel's length belongs to the prefix of the peer, which may not contain our address. */
+/**
+ * Returns the prefix length of the local address. The kernel reports that of the peer, whose prefix may not contain the
+ * local address; the result is then a host prefix.
+ */
 function sharedBits({ own, theirs }: Readonly<{ own: Ip; theirs: Ip }>, bits: number): number {
   const width = WIDTH[own.family]
   return bits <= width && mask(own, bits).bits === mask(theirs, bits).bits ? bits : width
 }
 
-/** Null if the attribute is missing or has another length. */
+/** Reads an IP address from a netlink attribute. Returns null if the attribute is missing or has the wrong length. */
 export function ipOf(bytes: Uint8Array | undefined, family: Family): Ip | null {
   return bytes && bytes.length * 8 === WIDTH[family] ? readIp(bytes, family) : null
 }
 
-/** Reads an unsigned 32-bit number; null if the attribute is missing or has another length. */
+/**
+ * Reads an unsigned 32-bit number from a netlink attribute. Returns null if the attribute is missing or has the wrong
+ * length.
+ */
 export function readNumber(bytes: Uint8Array | undefined): number | null {
   return bytes?.length === 4 ? new DataView(bytes.buffer, bytes.byteOffset, 4).getUint32(0, true) : null
 }
@@ -193,7 +201,7 @@ function decodeLink(bytes: Uint8Array): Link | undefined {
   }
 }
 
-/** Returns the values of a series of attributes by their types. */
+/** Decodes a sequence of netlink attributes into a map from type to value. */
 export function decodeAttributes(bytes: Uint8Array): Map<number, Uint8Array> {
   const attributes = new Map<number, Uint8Array>()
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)

@@ -2,7 +2,7 @@
 import { Fault, reasonOf } from '../lib/fault.ts'
 import type { NetworkFault, SocketAddress } from '../lib/sockets.ts'
 
-/** Texts for the kernel's errors, for people who read the log. */
+/** Error code and human-readable description for each socket errno. */
 const MEANINGS: Readonly<Record<string, readonly [NetworkFault['code'], string]>> = {
   EADDRINUSE: ['addressInUse', 'something else on this machine listens there'],
   EADDRNOTAVAIL: ['noAddress', 'this machine has no such address'],
@@ -17,14 +17,17 @@ const MEANINGS: Readonly<Record<string, readonly [NetworkFault['code'], string]>
   ETIMEDOUT: ['timeout', 'no answer'],
 }
 
-/** Returns the fault for an error of a socket. `action` completes "cannot …" and names the place. */
+/**
+ * Converts a socket error to an OperationalError. `action` completes the message "cannot …" and should name the
+ * address.
+ */
 export function networkFault(thrown: unknown, action: string): Fault<NetworkFault> {
   const name: unknown = Reflect.get(Object(thrown), 'code')
   const [code, words] = (typeof name === 'string' && MEANINGS[name]) || ['system', reasonOf(thrown)]
   return new Fault({ code }, `cannot ${action}: ${words}`, thrown)
 }
 
-/** `10.0.0.1 port 7946` */
+/** Formats a socket address for messages, for example `10.0.0.1 port 7946`. */
 export function placeOf({ address, port }: SocketAddress): string {
   return `${address} port ${port}`
 }

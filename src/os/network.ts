@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** UDP and TCP for the member list. */
+/** UDP and TCP sockets for the memberlist. */
 import { createSocket, type Socket } from 'node:dgram'
 import { createServer, type ListenOptions, type Server } from 'node:net'
 import type { Binding, ByteStream, Datagrams, Network, SocketAddress, StreamServer } from '../lib/sockets.ts'
@@ -9,14 +9,20 @@ import { holdBackRushes } from './rush.ts'
 import { parseScoped } from './tcp-options.ts'
 import { endsOf, TcpStream } from './tcp-stream.ts'
 
-/** Room for the bursts of a ring with a thousand members; the kernel limits it to net.core.rmem_max. */
+/**
+ * Size of the UDP receive buffer, enough for the bursts of a thousand members. The kernel caps it at net.core.rmem_max.
+ */
 const RECEIVE_BUFFER_BYTES = 2 ** 20
-/** Most bytes that wait for a blocked interface; further datagrams are lost, as in a full queue of the kernel. */
+/**
+ * Maximum number of bytes queued for a blocked interface. Further datagrams are dropped, as they would be by a full
+ * kernel queue.
+ */
 const MOST_UNSENT_BYTES = 256 * 1024
 
 /**
- * The sockets of Linux. The address decides on the family: `::` receives IPv6 only, so that both wildcards can be bound
- * to the same port. Link-local addresses include their interface (`fe80::1%eth0`), as source and as destination.
+ * Returns the `Network` implementation that uses Linux sockets. The address determines the family; `::` receives IPv6
+ * only, so that both wildcard addresses can be bound to the same port. Link-local source and destination addresses must
+ * include their interface (`fe80::1%eth0`).
  */
 export function openNetwork(): Network {
   return { bindDatagrams, listenStreams, connectStream: (to, { timeoutMs }) => openTcp({ to, timeoutMs }) }
@@ -29,7 +35,8 @@ async function bindDatagrams(binding: Binding<(bytes: Uint8Array, from: SocketAd
     type: family === 4 ? 'udp4' : 'udp6',
     ipv6Only: family === 6,
     recvBufferSize: RECEIVE_BUFFER_BYTES,
-    // Addresses need no look-up. Because this answers immediately, the kernel has the datagram when `send` returns.
+    // IP addresses need no DNS lookup. Because this callback is synchronous, the kernel has the datagram when `send`
+    // returns.
     lookup: (address, _options, found) => found(null, address, family),
   })
   await bound(socket, local)
@@ -64,7 +71,7 @@ class UdpSocket implements Datagrams {
   }
 
   send({ address, port }: SocketAddress, bytes: Uint8Array): void {
-    // Node treats port 0 as a bug and an empty address as our own. Here, both may come from received datagrams.
+    // Node throws for port 0 and treats an empty address as localhost. Both values can come from received datagrams.
     if (this.#closed || address === '' || port < 1 || port > 65_535 || !Number.isInteger(port)) return
     if (this.#socket.getSendQueueSize() > MOST_UNSENT_BYTES) return
     this.#socket.send(bytes, port, address, ignore)
@@ -77,7 +84,10 @@ class UdpSocket implements Datagrams {
   }
 }
 
-/** Too large, no route, wrong family, no permission: the datagram is lost, as it could be one hop later. */
+/**
+ * Ignores a send error (too large, no route, wrong family, no permission). The datagram is lost, as it could be
+ * anywhere on the path.
+ */
 function ignore(): void {}
 
 async function listenStreams(binding: Binding<(stream: ByteStream) => void>): Promise<StreamServer> {
@@ -101,10 +111,13 @@ async function listenStreams(binding: Binding<(stream: ByteStream) => void>): Pr
   return { local: { address: local.address, port }, close: () => void server.close() }
 }
 
-/** A descriptor that is already bound, which Node's types do not have. */
+/** Listen options for an already bound descriptor, which Node's type definitions do not cover. */
 type Inherited = Readonly<{ fd: number; backlog: number }>
 
-/** Starts to listen. Rejects with a Fault; `action` completes "cannot …". */
+/**
+ * Starts a server and resolves once it is listening. Rejects with an OperationalError whose message is "cannot
+ * `action`: …".
+ */
 export function listening(server: Server, where: ListenOptions | Inherited, action: string): Promise<void> {
   return new Promise((resolve, reject) => {
     const fail = (error: Error) => reject(networkFault(error, action))

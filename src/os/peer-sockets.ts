@@ -1,10 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Sockets to and from BGP peers. We send with TTL 255, which peers with GTSM require and all others accept. */
+/**
+ * TCP sockets to and from BGP peers. Packets are sent with TTL 255, which peers with GTSM require and all others
+ * accept.
+ */
 import type { PeerSockets } from '../lib/peer-sockets.ts'
 import { openTcp } from './bgp-tcp.ts'
 import { listenTcp } from './bgp-tcp-listen.ts'
 
-/** The Faults are those of `openTcp` and `listenTcp`; nothing is opened before the first call. */
+/**
+ * Returns the functions that dial and listen for BGP peers. They reject with the errors of `openTcp` and `listenTcp`.
+ * No socket is opened until one of them is called.
+ */
 export function openPeerSockets(): PeerSockets {
   return { dial: openTcp, listen: listenTcp }
 }

@@ -21,7 +21,7 @@ function setUp(random = 0) {
   return { clock, link, told, sent: () => sent.splice(0).join(' ') }
 }
 
-test('alone: three quick ones of both, then an advertisement in ten seconds and a question in three', async () => {
+test('RouterDiscoverySession sends three initial messages of each type, then advertises every 10 s and solicits every 3 s', async () => {
   const { clock, sent, told } = setUp()
   assert.equal(sent(), 'A0 S0')
   await clock.advance(25_000)
@@ -29,13 +29,13 @@ test('alone: three quick ones of both, then an advertisement in ten seconds and 
   assert.deepEqual(told, [])
 })
 
-test('jitter takes up to a quarter off', async () => {
+test('RouterDiscoverySession shortens the advertisement interval by up to a quarter as jitter', async () => {
   const { clock, sent } = setUp(0.999)
   await clock.advance(18_000)
   assert.match(sent().replaceAll(/S\S+ ?/g, ''), /A2 A9\.50\d+ A17\.0\d+ ?$/)
 })
 
-test('a router that is heard is the neighbour, is answered at once, and is not asked any more', async () => {
+test('RouterDiscoverySession records a new router, advertises to it immediately, and stops soliciting', async () => {
   const { clock, link, sent, told } = setUp()
   await clock.advance(5000)
   sent()
@@ -49,7 +49,7 @@ test('a router that is heard is the neighbour, is answered at once, and is not a
   assert.doesNotMatch(sent(), /S/)
 })
 
-test('one heard within a second of our last advertisement waits for the next', async () => {
+test('RouterDiscoverySession delays its reply to a new router until 1 s after the previous advertisement', async () => {
   const { clock, link, sent } = setUp()
   await clock.advance(12_400)
   sent()
@@ -59,7 +59,7 @@ test('one heard within a second of our last advertisement waits for the next', a
   assert.equal(sent(), 'A13')
 })
 
-test('who asks a thousand times a second is answered once a second', async () => {
+test('RouterDiscoverySession replies to a solicitation flood at most once per second', async () => {
   const { clock, link, sent } = setUp()
   await clock.advance(5000)
   sent()
@@ -71,14 +71,14 @@ test('who asks a thousand times a second is answered once a second', async () =>
   assert.deepEqual(link.neighbours, [])
 })
 
-/** When a router advertises, and the lifetime that it announces. */
+/** An advertisement from a router: its time, sender and router lifetime. */
 type Heard = readonly [atS: number, router: string, lifetimeS?: number]
 
 const FULL: readonly Heard[] = ['a', 'b', 'c', 'd'].map((router) => [0, router])
 const CASES: [string, readonly Heard[], readonly string[]][] = [
-  ['one that is no default router', [[0, 'a', 0]], ['a']],
+  ['records a router that advertises a lifetime of 0', [[0, 'a', 0]], ['a']],
   [
-    'a forged lifetime of one second in the name of a router',
+    'keeps a router despite a forged lifetime of 1 s',
     [
       [0, 'a'],
       [1, 'a', 1],
@@ -86,20 +86,20 @@ const CASES: [string, readonly Heard[], readonly string[]][] = [
     ],
     ['a', 'a b'],
   ],
-  ['the fifth, while the others speak', [...FULL, [29, 'e']], ['a', 'a b', 'a b c', 'a b c d']],
+  ['ignores a fifth router while the other four are active', [...FULL, [29, 'e']], ['a', 'a b', 'a b c', 'a b c d']],
   [
-    'the fifth, and one of the others is silent',
+    'replaces a stale router with a fifth one',
     [...FULL, [20, 'a'], [30, 'e']],
     ['a', 'a b', 'a b c', 'a b c d', 'a c d e'],
   ],
   [
-    'ten thousand',
+    'tracks only four of 10,000 routers',
     Array.from({ length: 10_000 }, (_, at): Heard => [at / 1000, `${at}`]),
     ['0', '0 1', '0 1 2', '0 1 2 3'],
   ],
 ]
 for (const [name, heard, expected] of CASES) {
-  test(`who is remembered: ${name}`, async () => {
+  test(`RouterDiscoverySession ${name}`, async () => {
     const { clock, link, told } = setUp()
     for (const [atS, router, lifetimeS = 1800] of heard) {
       await clock.advance(1000 * atS - clock.monotonicMs())
@@ -110,7 +110,7 @@ for (const [name, heard, expected] of CASES) {
   })
 }
 
-test('closed: nothing is sent any more', async () => {
+test('RouterDiscoverySession sends nothing after close', async () => {
   const { clock, link, sent } = setUp()
   sent()
   link.close()

@@ -1,25 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Router discovery on one link (RFC 4861 §6.2, §6.3): when to advertise ourselves, when to send solicitations, and
- * which routers are there. We advertise with lifetime 0, so that no host uses us as its default router. FRR 8.4 learns
- * its neighbour from that as from any advertisement (tested: zebra tells bgpd immediately), and never forgets it.
+ * IPv6 router discovery on one link (RFC 4861 §6.2, §6.3), for unnumbered BGP. It schedules router advertisements and
+ * solicitations and tracks the routers on the link. Advertisements carry a router lifetime of 0, so that no host uses
+ * this node as its default router. FRR 8.4 still learns its neighbour from them (tested: zebra notifies bgpd
+ * immediately) and never expires it.
  */
 import type { Clock, Timer } from '../lib/clock.ts'
 import type { RouterMessage } from '../lib/router-advertisement.ts'
 
-/** As FRR for an unnumbered peer. Jitter takes up to a quarter off, so that nodes do not synchronize. */
+/**
+ * Interval between router advertisements, the same as FRR's for an unnumbered peer. Jitter shortens it by up to a
+ * quarter, so that nodes do not synchronize.
+ */
 const ADVERTISE_EVERY_MS = 10_000
 const JITTER = 0.25
-/** Number and interval of the first messages. One of them may be lost, or arrive before the other side listens. */
+/**
+ * Number and interval of the initial messages. Several are sent, because one may be lost or arrive before the router
+ * listens.
+ */
 const QUICK = 3
 const QUICK_EVERY_MS = 1000
-/** Least time from an advertisement to the next answer. §6.2.6 has three seconds, but a session waits for it. */
+/**
+ * Minimum time between an advertisement and the next solicited one. RFC 4861 §6.2.6 specifies three seconds, but a BGP
+ * session is waiting for it.
+ */
 const ANSWER_AFTER_MS = 1000
-/** Interval between solicitations, which never end: the router may still be starting (see RFC 7559 §2). */
+/**
+ * Interval between router solicitations. They continue until a router is found, because it may still be starting (RFC
+ * 7559 §2).
+ */
 const ASK_EVERY_MS = 3000
-/** Maximum number of routers, because a host on the link could invent any number. */
+/** Maximum number of routers tracked per link, because any host on the link can forge advertisements. */
 const MOST_ROUTERS = 4
-/** A router that is silent for this time loses its place, if a new one needs it. */
+/** Time without an advertisement after which a router may be evicted to make space for a new one. */
 const SILENT_MS = 30_000
 
 export type RouterLinkOptions = Readonly<{
@@ -27,13 +40,13 @@ export type RouterLinkOptions = Readonly<{
   /** Returns a number in [0, 1). */
   random: () => number
   send(type: RouterMessage['type']): void
-  /** Called when `neighbours` has changed. */
+  /** Called when the set of discovered routers changes. */
   onChange(): void
 }>
 
 export class RouterLink {
   readonly #options: RouterLinkOptions
-  /** By address: the time of the last advertisement. */
+  /** Time of each router's last advertisement, by address. */
   readonly #heardMs = new Map<string, number>()
   readonly #startedMs: number
   #quickLeft = QUICK
@@ -49,22 +62,22 @@ export class RouterLink {
   }
 
   /**
-   * The addresses of the routers. Their lifetimes do not matter: they say for how long a host may use a default router,
-   * and anybody on the link can send them in the name of a router.
+   * Returns the addresses of the discovered routers. Advertised lifetimes are ignored, because they only limit use as a
+   * default router, and any host on the link can forge them.
    */
   get neighbours(): readonly string[] {
     return [...this.#heardMs.keys()]
   }
 
-  /** Takes a valid message from this address. */
+  /** Handles a validated router solicitation or advertisement from the given address. */
   heard(from: string, message: RouterMessage): void {
     const nowMs = this.#options.clock.monotonicMs()
-    // A router that is new on the link may need our advertisement.
+    // A newly discovered router may not have received an advertisement from this node yet.
     if (message.type === 'solicitation' || this.#isNew(from, nowMs)) this.#answer(nowMs)
     this.#run()
   }
 
-  /** Sends nothing more, and reports nothing. */
+  /** Stops sending messages. */
   close(): void {
     this.#timer?.cancel()
   }
@@ -85,7 +98,7 @@ export class RouterLink {
     this.#advertiseMs = Math.min(this.#advertiseMs, Math.max(nowMs, this.#advertisedMs + ANSWER_AFTER_MS))
   }
 
-  /** Does what is due, and sets the timer for the next action. */
+  /** Sends the messages that are due and arms the timer for the next one. */
   #run(): void {
     this.#timer?.cancel()
     const { clock } = this.#options

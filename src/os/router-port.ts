@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The socket for router discovery on one link. It is read at a limited rate, so that a flood does not matter. */
+/**
+ * The raw ICMPv6 socket for router discovery on one link. Reads are rate-limited, so that a flood cannot starve the
+ * event loop.
+ */
 import type { Timer } from '../lib/clock.ts'
 import { formatIp, parseIp } from '../lib/ip.ts'
 import { ipBytes, readIp, UNSPECIFIED } from '../lib/ip-bytes.ts'
@@ -11,9 +14,13 @@ import { RouterLink, type RouterLinkOptions } from './router-link.ts'
 
 const ADDRESS_BYTES = 16
 const HEAD_BYTES = ADDRESS_BYTES + 1
-/** Longer messages are truncated; no router sends one that is longer than an Ethernet frame. */
+/**
+ * Size of the receive buffer. Longer messages are truncated, but no router sends one that exceeds an Ethernet frame.
+ */
 const ROOM_BYTES = HEAD_BYTES + 1500
-/** After this many messages there is a pause. Messages that do not fit into the socket are lost. */
+/**
+ * Maximum number of messages read before backing off. Messages that overflow the socket buffer meanwhile are dropped.
+ */
 const MOST_AT_ONCE = 16
 const PAUSE_MS = 50
 const ALL_NODES = 'ff02::1'
@@ -22,7 +29,7 @@ const DESTINATIONS = { advertisement: ALL_NODES, solicitation: ALL_ROUTERS } as 
 
 export type RouterPortOptions = Omit<RouterLinkOptions, 'send'> &
   Readonly<{
-    /** Whether it is an address of this machine: two of its links may be in one network. */
+    /** Returns whether an address belongs to this machine, two of whose links may be on the same network. */
     isOwn(address: string): boolean
   }>
 
@@ -35,7 +42,10 @@ export class RouterPort {
   readonly #room = new Uint8Array(ROOM_BYTES)
   #pause: Timer | undefined
 
-  /** Starts immediately. Throws Fault `noCapability`, `noLink`, `linkDown` or `system`. */
+  /**
+   * Opens the socket and starts router discovery. Throws an OperationalError with code `noCapability`, `noLink`,
+   * `linkDown` or `system`.
+   */
   constructor(link: Link, options: RouterPortOptions) {
     this.#link = link
     this.#options = options
@@ -49,19 +59,24 @@ export class RouterPort {
     return this.#discovery.neighbours
   }
 
-  /** Whether the socket still fits: it is the same link, with the addresses that we advertise. */
+  /**
+   * Returns whether the link still has the index, link-local address and MAC address for which the socket was opened.
+   */
   isFor({ index, linkLocal, mac }: Link): boolean {
     return index === this.#link.index && linkLocal === this.#link.linkLocal && mac === this.#link.mac
   }
 
-  /** Must be called exactly once. */
+  /** Stops router discovery and closes the socket. Must be called exactly once. */
   close(): void {
     this.#pause?.cancel()
     this.#discovery.close()
     this.#native.routersClose(this.#handle)
   }
 
-  /** A message that cannot be sent is lost, as on the wire; the next one follows soon. */
+  /**
+   * Sends a router solicitation or advertisement. Send errors are treated as packet loss, because the next message
+   * follows soon.
+   */
   #send(type: RouterMessage['type']): void {
     const { linkLocal, mac: linkLayer } = this.#link
     const from = ipBytes(parseIp(linkLocal ?? '') ?? UNSPECIFIED)
@@ -74,7 +89,7 @@ export class RouterPort {
   #read(): void {
     for (let left = MOST_AT_ONCE; left > 0; left--) {
       const length = this.#native.routersRead(this.#handle, this.#room)
-      if (length < 0) break // for example, the interface is down; the list of links reports if it was deleted
+      if (length < 0) break // For example, the interface is down. The link monitor reports a deletion.
       if (length === 0) {
         this.#native.routersArm(this.#handle)
         return

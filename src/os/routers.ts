@@ -1,25 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Router discovery on the links of this machine, with a raw socket for each watched link that works. */
+/** IPv6 router discovery for unnumbered BGP peers, with one raw socket for each watched link that is usable. */
 import type { Clock, Timer } from '../lib/clock.ts'
 import { Fault } from '../lib/fault.ts'
 import { hasVirtualMac, type Link, type Links } from '../lib/net.ts'
 import type { Routers } from '../lib/routers.ts'
 import { RouterPort } from './router-port.ts'
 
-/** Interval for retries, when the process has no free descriptor or lacks the capability. */
+/** Retry interval after a socket failed to open, for example without a free descriptor or without CAP_NET_RAW. */
 const RETRY_MS = 10_000
 
 export type RoutersOptions = Readonly<{
-  /** Not closed here. */
+  /** The link monitor, which the caller owns and closes. */
   links: Links
   clock: Clock
   /** Returns a number in [0, 1). */
   random: () => number
-  /** Called if a link cannot be watched; once until it works again. It is retried. */
+  /**
+   * Called once when a link's socket fails to open. Opening is retried, and the callback is not repeated until it has
+   * succeeded.
+   */
   onFault(fault: Error): void
 }>
 
-/** Opens nothing before `watch`. Throws Fault `noAddon`. Needs CAP_NET_RAW; if that is missing, `onFault` is called. */
+/**
+ * Creates the router discovery service. No socket is opened until `watch` is called. Throws an OperationalError with
+ * code `noAddon`. Sockets need CAP_NET_RAW; without it, the error callback is called.
+ */
 export function openRouters(options: RoutersOptions): Routers {
   return new LinuxRouters(options)
 }
@@ -59,7 +65,7 @@ class LinuxRouters implements Routers {
     this.#ports.clear()
   }
 
-  /** Opens and closes sockets, so that exactly the wanted links that work are watched. */
+  /** Opens and closes sockets, so that exactly the watched links that are usable have one. */
   #adjust(): void {
     if (this.#isClosed) return
     this.#retry?.cancel()
@@ -97,7 +103,7 @@ class LinuxRouters implements Routers {
     }
   }
 
-  /** Calls the listeners after the current call, and only once for all its changes. */
+  /** Notifies the listeners in a microtask, once for all changes made until then. */
   #tell(): void {
     if (this.#hasNews) return
     this.#hasNews = true
@@ -109,8 +115,9 @@ class LinuxRouters implements Routers {
 }
 
 /**
- * Messages need a link-local source address (RFC 4861 §4.2), and are sent to groups. The source must not be a floating
- * address: our router lifetime of 0 would make hosts delete their default route through it (§6.3.4).
+ * Returns whether router discovery can run on a link. Its messages are multicast and need a link-local source address
+ * (RFC 4861 §4.2). That must not be a floating address, because the router lifetime of 0 would make hosts delete their
+ * default route through it (§6.3.4).
  */
 function isUsable({ up, carrier, multicast, linkLocal, linkLocalMayFloat, mac }: Link): boolean {
   return up && carrier && multicast && linkLocal !== null && !linkLocalMayFloat && !hasVirtualMac({ mac })

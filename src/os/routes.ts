@@ -32,18 +32,24 @@ const RTA_SRC = 2
 const RTA_OIF = 4
 const RTA_GATEWAY = 5
 const RTA_PREFSRC = 7
-/** A gateway of the other family (RFC 8950). */
+/** The attribute for a gateway in the other IP family (RFC 8950). */
 const RTA_VIA = 18
 
-/** As many as the addresses of a link. The widest prefixes are kept. */
+/** Maximum number of on-link prefixes per link, equal to the limit for its addresses. The widest prefixes are kept. */
 const MAX_PREFIXES_PER_LINK = 64
-/** Shorter prefixes stand in for a default route, and say nothing about the network of a link. */
+/**
+ * Minimum length of an on-link prefix. Shorter prefixes substitute for a default route and do not describe the link's
+ * network.
+ */
 const MIN_PREFIX_BITS = 8
 
-/** A route without a gateway, and the index of its interface. */
+/** A route without a gateway, with the index of its interface. */
 export type DirectRoute = Readonly<{ prefix: Cidr; index: number }>
 
-/** Asks the kernel how it would send a packet. Null if it has no route, or cannot be asked. */
+/**
+ * Queries the kernel for the route that a packet would take, like `ip route get`. Returns null if there is no route or
+ * the query fails.
+ */
 export function lookUpRoute({ to, from, device }: RouteQuery, links: readonly Link[]): KernelRoute | null {
   const header = new Uint8Array(RTMSG_BYTES)
   header.set([FAMILY_NUMBERS[to.family], WIDTH[to.family], from ? WIDTH[from.family] : 0])
@@ -71,7 +77,10 @@ export function lookUpRoute({ to, from, device }: RouteQuery, links: readonly Li
   }
 }
 
-/** The routes without a gateway in all tables. Null if they cannot be read, or if there are more than 20,000 routes. */
+/**
+ * Returns the routes without a gateway from all routing tables. Returns null if they cannot be read or there are more
+ * than 20,000 routes.
+ */
 export function dumpDirectRoutes(): readonly DirectRoute[] | null {
   const routes: DirectRoute[] = []
   for (const family of ['ipv4', 'ipv6'] as const) {
@@ -87,7 +96,7 @@ export function dumpDirectRoutes(): readonly DirectRoute[] | null {
 }
 
 function decodeDirectRoute(body: Uint8Array, family: Family): readonly DirectRoute[] {
-  // A kernel without IPv6 answers a request for that family with the routes of all families.
+  // A kernel without IPv6 responds to a request for that family with the routes of all families.
   if (FAMILIES.get(body[0]) !== family) return []
   const attributes = decodeAttributes(body.subarray(RTMSG_BYTES))
   const [first, index] = [ipOf(attributes.get(RTA_DST), family), readNumber(attributes.get(RTA_OIF))]
@@ -95,8 +104,9 @@ function decodeDirectRoute(body: Uint8Array, family: Family): readonly DirectRou
 }
 
 /**
- * Sets `onLinkPrefixes` of the Ethernet links that are up. Tunnels are left alone: a VPN has routes without a gateway to
- * networks that are far away. A link without a carrier keeps its routes, unless a network manager removes them.
+ * Returns the links with `onLinkPrefixes` set for Ethernet links that are up. Tunnels are skipped, because a VPN has
+ * gateway-less routes to remote networks. A link without carrier keeps its routes, unless a network manager removes
+ * them.
  */
 export function addOnLinkPrefixes(links: readonly Link[], routes: readonly DirectRoute[]): Link[] {
   const byIndex = Map.groupBy(routes, ({ index }) => index)
@@ -105,14 +115,17 @@ export function addOnLinkPrefixes(links: readonly Link[], routes: readonly Direc
     const families = new Set(link.addresses.map(({ address }) => parseIp(address)?.family))
     const prefixes = (byIndex.get(link.index) ?? [])
       .map(({ prefix }) => prefix)
-      // Network plugins add a route for each Pod to a link that has no address.
+      // CNI plugins add a route for each Pod to a link that has no address.
       .filter((prefix) => families.has(prefix.family) && isNetworkOfLink(prefix))
       .toSorted((a, b) => WIDTH[b.family] - b.prefixBits - (WIDTH[a.family] - a.prefixBits))
     return { ...link, onLinkPrefixes: [...new Set(prefixes.map(formatCidr))].slice(0, MAX_PREFIXES_PER_LINK) }
   })
 }
 
-/** Link-local and multicast prefixes exist on every link. */
+/**
+ * Returns whether a prefix describes a link's network. Link-local and multicast prefixes do not, because they exist on
+ * every link.
+ */
 function isNetworkOfLink({ family, first, prefixBits }: Cidr): boolean {
   if (prefixBits < MIN_PREFIX_BITS) return false
   if (family === 'ipv6') return !isLinkLocal({ family, bits: first }) && first >> 120n !== 0xffn

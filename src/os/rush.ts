@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Slows down sources that open connections too fast. Accepting a connection takes a third of a millisecond, whatever
- * happens to it, and a client that is turned away returns immediately. So the kernel drops three of four new connections
- * from such a source, at random. An honest client there tries again after a second, and gets in.
+ * Rate limit for accepting TCP connections, by source. Accepting a connection costs a third of a millisecond even if it
+ * is then rejected, and a rejected client can reconnect immediately. The kernel therefore randomly drops three of four
+ * new connections from a source that exceeds the limit. A legitimate client at that source retries after a second and
+ * gets through.
  *
- * Speakers connect with a TTL of 255, which every router decrements. Connections that arrive with 255 always pass. So a
- * Pod that uses the address of its Node does not keep out the speaker of that Node.
+ * Speakers connect with a TTL of 255, which every router decrements, and connections that arrive with TTL 255 always
+ * pass. A Pod that uses its Node's address therefore cannot lock out that Node's speaker.
  */
 import type { Server, Socket } from 'node:net'
 import { parseIp } from '../lib/ip.ts'
@@ -26,23 +27,32 @@ import {
 } from './neighbor-filter.ts'
 
 const WINDOW_MS = 1000
-/** Limit per window: more than a busy API server or a member of the ring needs. */
+/**
+ * Number of connections per window at which a source is throttled. It exceeds the needs of a busy API server or a
+ * memberlist member.
+ */
 const MANY = 128
 const SLOWED_MS = 10_000
 const ONE_IN = 4
-/** Maximum number of slowed sources; a new one replaces the oldest. */
+/** Maximum number of throttled sources. A new source replaces the oldest. */
 const MOST_SOURCES = 32
 
-/** A filter sees the application's data; these lead to the IP header, and to a random number (linux/filter.h). */
+/**
+ * Special BPF offsets of the IP header and of a random number (linux/filter.h). Ordinary offsets address the TCP
+ * payload.
+ */
 const NETWORK = 0xfff0_0000
 const CHANCE = 0xffff_f038
 const VERSION = 0xf0
 const MOST_HOPS = 255
-/** Results of a filter: the listener that gets the connection (`tcpChoose`). */
+/** Return values of the filter, which select the listener that receives the connection (see `tcpChoose`). */
 const SERVER = 0
 const PIT = 1
 
-/** Guards a server; call it before it listens. Local sockets do not count: they check their users themselves. */
+/**
+ * Applies the per-source accept rate limit to a server. Call it before the server listens. Unix sockets are exempt,
+ * because they check the peer's user ID.
+ */
 export function holdBackRushes(server: Server): void {
   const rush = new Rush()
   const drop = dropperOf(server)
@@ -62,13 +72,13 @@ export function holdBackRushes(server: Server): void {
   })
 }
 
-/** Counts connections, and finds the sources that open too many. */
+/** Counts connections per source and identifies the sources that exceed the rate limit. */
 export class Rush {
   readonly #counts = new Map<string, number>()
   readonly #untilMs = new Map<string, number>()
   #windowMs = 0
 
-  /** Counts a connection. True: it makes its source one of `sources`. */
+  /** Records a connection. Returns true if its source becomes throttled as a result. */
   came(source: string, nowMs: number): boolean {
     if (nowMs - this.#windowMs >= WINDOW_MS) {
       this.#counts.clear()
@@ -82,14 +92,17 @@ export class Rush {
     return isNew
   }
 
-  /** The sources to slow down. */
+  /** Returns the sources that are currently throttled. */
   sources(nowMs: number): readonly string[] {
     for (const [source, untilMs] of this.#untilMs) if (untilMs <= nowMs) this.#untilMs.delete(source)
     return [...this.#untilMs.keys()]
   }
 }
 
-/** Returns a function that slows down these sources. If the kernel does not support this, everything passes. */
+/**
+ * Returns a function that sets the throttled sources of a server in the kernel. If the kernel does not support this,
+ * all connections pass.
+ */
 function dropperOf(server: Server): (sources: readonly string[]) => void {
   let pit = -1
   return (sources) => {
@@ -104,7 +117,10 @@ function dropperOf(server: Server): (sources: readonly string[]) => void {
   }
 }
 
-/** Sends part of the connections from these sources to the pit. An IPv6 source is a /64. */
+/**
+ * Returns a BPF program that diverts three of four connections from the given sources to a listener that never accepts
+ * them. An IPv6 source is a /64.
+ */
 export function rushFilter(sources: readonly string[]): Instruction[] {
   return [...sources.flatMap(slow), statement(RETURN, SERVER)]
 }
@@ -128,7 +144,7 @@ function isWord(at: number, k: number): Test {
   return { load: [statement(LOAD_WORD, NETWORK + at)], k }
 }
 
-/** Applies `decide` if all tests succeed; other packets continue after it. */
+/** Returns BPF instructions that run `decide` if all conditions match, and otherwise continue after it. */
 function whereAll(tests: readonly Test[], decide: readonly Instruction[]): readonly Instruction[] {
   return tests.reduceRight(
     (rest, { load, k }) => [...load, { code: JUMP_EQUAL, jt: 0, jf: rest.length, k }, ...rest],
@@ -136,7 +152,10 @@ function whereAll(tests: readonly Test[], decide: readonly Instruction[]): reado
   )
 }
 
-/** `hopsAt` is the place of the TTL or hop limit in the IP header. */
+/**
+ * Returns BPF instructions that accept packets with TTL 255 and one in four of the others. The parameter is the offset
+ * of the TTL or hop limit in the IP header.
+ */
 function chance(hopsAt: number): readonly Instruction[] {
   return [
     statement(LOAD_BYTE, NETWORK + hopsAt),

@@ -36,9 +36,10 @@ const ANY_PORT = -1
 type SocketEntry = ForeignConnection & Readonly<{ inode: number }>
 
 /**
- * The established connections that other processes have with these addresses. Throws Fault `system`.
+ * Returns the established TCP connections that other processes have with the given remote addresses. Throws an
+ * OperationalError with code `system`.
  *
- * The connections of a process that has ended are never among them, because the kernel has begun to close them.
+ * Connections of a process that has exited are never included, because the kernel has started closing them.
  */
 export function listForeignConnections(remotes: readonly Ip[]): readonly ForeignConnection[] {
   if (remotes.length === 0) return []
@@ -49,7 +50,7 @@ export function listForeignConnections(remotes: readonly Ip[]): readonly Foreign
   if (sockets.length === 0) return []
   const inodes = listOwnInodes()
   const own = sockets.filter(({ inode }) => inodes.has(inode))
-  // If the peer runs on this node, its end of our own connection is listed, too.
+  // If the peer runs on this node, its end of this process's connection is also listed and must be excluded.
   const isFarEnd = ({ local, remote }: SocketEntry) =>
     own.some((one) => isSameEnd(one.local, remote) && isSameEnd(one.remote, local))
   return sockets.flatMap((socket) => {
@@ -72,8 +73,9 @@ function dumpSockets(family: Family, remotes: readonly Ip[]): readonly SocketEnt
 }
 
 /**
- * A program that accepts sockets with one of these remote addresses. Each operation is `u8 code · u8 yes · u16 no`, where
- * `yes` and `no` are the bytes to skip. A jump to the end accepts, and a jump 4 bytes past the end rejects.
+ * Encodes inet_diag bytecode that accepts sockets with one of the given remote addresses. Each operation is `u8 code ·
+ * u8 yes · u16 no`, where `yes` and `no` are the bytes to skip. A jump to the end accepts, and a jump 4 bytes past the
+ * end rejects.
  */
 function encodeFilter(remotes: readonly Ip[]): Uint8Array {
   return remotes.reduce((rest, ip) => {
@@ -122,7 +124,7 @@ function readSocketInode(fd: number): number | null {
     const stats = fstatSync(fd)
     return stats.isSocket() ? stats.ino : null
   } catch {
-    return null // the descriptor of the directory listing itself is closed by now
+    return null // The descriptor of the directory listing itself is already closed.
   }
 }
 

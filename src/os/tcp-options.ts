@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Options of TCP sockets that Node does not support: keys of RFC 2385, hop limits of RFC 5082, the device. Each
- * function sets an option of a descriptor, and throws Fault if the kernel refuses it; `action` completes "cannot …".
+ * TCP socket options that Node does not support: MD5 signature keys (RFC 2385), TTL limits (RFC 5082), and binding to a
+ * device. Each function sets an option on a descriptor and throws an OperationalError if the kernel rejects it.
+ * `action` completes the message "cannot …".
  */
 import { getSystemErrorName } from 'node:util'
 import { Fault } from '../lib/fault.ts'
@@ -13,13 +14,16 @@ import { type OsFault, systemFault } from './fault.ts'
 import { loadNative } from './native.ts'
 import { networkFault } from './network-fault.ts'
 
-/** `badPassword`: invalid as a TCP key; `noMd5`: the kernel lacks it; `tooManyKeys`: no memory for another one. */
+/**
+ * Error codes of TCP operations. `badPassword`: the password is not a valid TCP MD5 key. `noMd5`: the kernel does not
+ * support TCP MD5. `tooManyKeys`: the socket has no memory for another key.
+ */
 export type TcpFault = NetworkFault | OsFault | Readonly<{ code: 'badPassword' | 'noMd5' | 'tooManyKeys' }>
 
 export type Hops = Readonly<{
   /** TTL of sent packets; a peer with GTSM requires 255 (RFC 5082 §3). */
   ttl: number
-  /** The kernel drops packets with a lower TTL; 0: none. */
+  /** Minimum TTL of received packets, below which the kernel drops them. 0 disables the check. */
   minTtl: number
 }>
 
@@ -31,14 +35,20 @@ const NO_SUCH_OPTION = new Set([92, 95]) // ENOPROTOOPT, EOPNOTSUPP
 const NO_MEMORY = new Set([ENOMEM, 105]) // ENOBUFS
 const ADDRESS_FAULTS = new Set(['EADDRINUSE', 'EADDRNOTAVAIL', 'EACCES'])
 
-/** Opens an unbound socket. Close it with `tcpClose` until Node has it. */
+/**
+ * Opens an unbound TCP socket and returns its descriptor. The caller must close it with `tcpClose` unless Node takes
+ * ownership.
+ */
 export function openDescriptor(family: Family, action: string): number {
   const fd = loadNative().tcpOpen(family === 'ipv6' ? 6 : 4)
   if (fd < 0) throw systemFault(fd, action)
   return fd
 }
 
-/** Returns the key for a password. Throws Fault `badPassword`. */
+/**
+ * Encodes a password as a TCP MD5 key. Throws an OperationalError with code `badPassword` if it is empty or longer than
+ * 80 bytes.
+ */
 export function keyOf(password: string): Uint8Array {
   const key = new TextEncoder().encode(password)
   if (key.length > 0 && key.length <= KEY_BYTES) return key
@@ -46,7 +56,10 @@ export function keyOf(password: string): Uint8Array {
   throw new Fault<TcpFault>({ code: 'badPassword' }, `the password cannot be used: ${words}`)
 }
 
-/** Requires signatures with `key` from hosts in `prefix`, and signs for them; null removes this prefix's key. */
+/**
+ * Sets the TCP MD5 key with which segments to and from hosts in a prefix are signed and verified. A null key removes
+ * the prefix's key.
+ */
 export function setKey(fd: number, { family, first, prefixBits }: Cidr, key: Uint8Array | null): void {
   const result = loadNative().tcpSetKey(
     fd,
@@ -73,13 +86,16 @@ export function setHops(fd: number, { ttl, minTtl }: Hops): void {
   if (result < 0) throw systemFault(result, `send with TTL ${ttl} and receive from ${minTtl} on`)
 }
 
-/** Limits the socket to this interface, or to those of a VRF. */
+/** Binds the socket to an interface, or to the interfaces of a VRF. */
 export function setDevice(fd: number, name: string, action: string): void {
   const result = loadNative().tcpSetDevice(fd, new TextEncoder().encode(name))
   if (result < 0) throw systemFault(result, `${action}: for the interface ${name}`)
 }
 
-/** Binds the socket to its own address. Throws Fault `noAddress`, `addressInUse`, `noLink` or `system`. */
+/**
+ * Binds the socket to a local address. Throws an OperationalError with code `noAddress`, `addressInUse`, `noLink` or
+ * `system`.
+ */
 export function bindTo(fd: number, { address, port }: SocketAddress, action: string): void {
   const { ip, scope } = parseScoped(address)
   const result = loadNative().tcpBind(fd, ipBytes(asIpv6(ip)), port, new TextEncoder().encode(scope ?? ''))
@@ -95,7 +111,10 @@ export function bindTo(fd: number, { address, port }: SocketAddress, action: str
   throw networkFault(Object.assign(new Error(code), { code }), action)
 }
 
-/** Splits `fe80::1%eth0`. Throws Fault `noAddress` if the text is not an IP address. */
+/**
+ * Splits an address such as `fe80::1%eth0` into the IP address and its zone. Throws an OperationalError with code
+ * `noAddress` if it is not an IP address.
+ */
 export function parseScoped(address: string): { ip: Ip; scope: string | null } {
   const percent = address.indexOf('%')
   const ip = parseIp(percent < 0 ? address : address.slice(0, percent))

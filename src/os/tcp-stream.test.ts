@@ -5,7 +5,7 @@ import { connect, createServer, type Socket } from 'node:net'
 import { test } from 'node:test'
 import { endsOf, TcpStream } from './tcp-stream.ts'
 
-test('whoever sends without end has to wait after each reading, so that others get their turn', async () => {
+test('TcpStream yields to the event loop after each full read from a fast sender', async () => {
   const server = createServer((socket) => void socket.end(Buffer.alloc(2 ** 21)))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const address = server.address()
@@ -18,7 +18,7 @@ test('whoever sends without end has to wait after each reading, so that others g
   let [bytes, readings, most] = [0, 0, 0]
   const onData = (data: Uint8Array): void => {
     bytes += data.length
-    // The next turn begins after all that this one reads.
+    // The next event-loop iteration starts after all reads of this one.
     if (readings++ === 0) setImmediate(() => (readings = 0))
     if (data.length === 2 ** 16) most = Math.max(most, readings)
   }
@@ -27,6 +27,6 @@ test('whoever sends without end has to wait after each reading, so that others g
   socket.destroy()
   server.close()
   assert.equal(bytes, 2 ** 21)
-  // What had arrived before, and one more.
-  assert.ok(most <= 2, `${most} readings in one turn`)
+  // Allow for the data that was already buffered, plus one more read.
+  assert.ok(most <= 2, `${most} reads in one event-loop iteration`)
 })

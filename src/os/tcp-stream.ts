@@ -8,20 +8,20 @@ import { loadNative } from './native.ts'
 import { networkFault, placeOf } from './network-fault.ts'
 import { parseScoped } from './tcp-options.ts'
 
-/** Number of queued bytes from which `write` returns false. */
+/** Number of queued bytes at which `write` returns false to signal backpressure. */
 const GOOD_BYTES = 64 * 1024
-/** What Node reads at once. */
+/** Maximum number of bytes that Node reads at once. */
 const READ_BYTES = 64 * 1024
 
 export type Ends = Readonly<{ local: SocketAddress; remote: SocketAddress }>
 
 /**
- * A connected socket as a `ByteStream`. Before `listen`, Node reads up to its limit of 64 KiB; the rest waits in the
- * kernel and slows the sender down. Bytes passed to `write` must not change. `destroy` resets the connection, so that
- * the other side does not take it for a regular end; `onClose` gets no fault then, as we caused it.
+ * Adapts a connected TCP socket to `ByteStream`. Before `listen` is called, Node buffers up to 64 KiB, and further data
+ * waits in the kernel and applies backpressure. Bytes passed to `write` must not be modified afterwards. `destroy`
+ * resets the connection, so that the peer does not mistake it for an orderly close; `onClose` then receives no error.
  */
 export class TcpStream implements ByteStream {
-  /** Our own address on the connection: for BGP, the next hop of the routes that we announce. */
+  /** The local address of the connection. For BGP, it is the next hop of the announced routes. */
   readonly local: SocketAddress
   readonly remote: SocketAddress
   readonly #socket: Socket
@@ -53,7 +53,8 @@ export class TcpStream implements ByteStream {
     this.#socket.on('data', (bytes: Buffer) => {
       // Node may still have data after a listener has destroyed the stream.
       if (!this.#socket.destroyed) listener.onData(bytes)
-      // While its buffer gets full, libuv reads on. Whoever sends without end must wait for everybody else.
+      // libuv keeps reading as long as each read fills its buffer. Yield after a full read, so that one fast sender
+      // cannot starve the event loop.
       if (bytes.length < READ_BYTES) return
       this.#socket.pause()
       setImmediate(() => this.#socket.resume())
@@ -70,13 +71,16 @@ export class TcpStream implements ByteStream {
     return this.#socket.destroyed ? 0 : this.#socket.writableLength
   }
 
-  /** See `PeerStream`. If the kernel refuses, the other side learns of the end by its own timers. */
+  /**
+   * Allows the final bytes to be sent from the local address even after this machine has lost that address. If the
+   * kernel rejects this, the peer detects the end of the connection through its timers.
+   */
   keepSource(): void {
     const fd = descriptorOf(this.#socket)
     if (fd !== null) loadNative().tcpKeepSource(fd)
   }
 
-  /** See `PeerStream`. */
+  /** Returns whether the kernel is retransmitting data that the peer has not acknowledged. */
   isUnanswered(): boolean {
     const fd = descriptorOf(this.#socket)
     return fd !== null && loadNative().tcpRetransmits(fd) > 0
@@ -89,14 +93,14 @@ export class TcpStream implements ByteStream {
   destroy(): void {
     const socket = this.#socket
     if (socket.destroyed) return
-    // While the kernel processes the end, libuv refuses to reset; by then, the kernel has all bytes.
+    // libuv cannot reset a socket while its shutdown is in progress. By then the kernel already has all bytes.
     const isEnding = socket.writableEnded && !socket.writableFinished && socket.writableLength === 0
     if (isEnding) socket.destroy()
     else socket.resetAndDestroy()
   }
 }
 
-/** Returns both ends; null if the connection is already closed. */
+/** Returns the local and remote address of a socket, or null if the connection is already closed. */
 export function endsOf({ localAddress, localPort, remoteAddress, remotePort }: Socket): Ends | null {
   if (localAddress === undefined || localPort === undefined) return null
   if (remoteAddress === undefined || remotePort === undefined) return null
@@ -106,7 +110,10 @@ export function endsOf({ localAddress, localPort, remoteAddress, remotePort }: S
   }
 }
 
-/** The address as in lib/ip.ts, with its interface. Sockets for both families report IPv4 addresses as IPv6. */
+/**
+ * Returns an address in canonical form, keeping its zone. This also converts the IPv4-mapped addresses that dual-stack
+ * sockets report.
+ */
 export function canonical(address: string): string {
   const { ip, scope } = parseScoped(address)
   return scope === null ? formatIp(ip) : `${formatIp(ip)}%${scope}`

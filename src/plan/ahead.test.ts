@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** In rings that are large enough for the short cut, each node's own plan agrees with the whole election. */
+/** Verifies that each node's plan agrees with the full election in clusters that are large enough for the shortcut. */
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
@@ -14,7 +14,7 @@ import type { World } from './world.ts'
 const NAMES = Array.from({ length: 24 }, (_, at) => `n${at}`)
 const NETWORK = parseCidr('10.0.0.0/24') ?? assert.fail()
 const few = fc.uniqueArray(fc.constantFrom(...NAMES), { maxLength: 5 })
-/** None, a few, or all but a few. */
+/** Generates no nodes, a few nodes, or all but a few. */
 const some = fc
   .oneof(
     fc.constant([]),
@@ -48,7 +48,7 @@ const services = fc.tuple(fc.integer({ min: 1, max: 254 }), fc.boolean()).map(([
 })
 const ENDPOINTS = NAMES.slice(3).map(ready)
 
-test('exactly the winner of the whole election announces, and exactly one node asks for its address', () => {
+test('with the election shortcut, only the winner of the full election announces and exactly one node probes its address', () => {
   fc.assert(
     fc.property(rings, services, (given, asked) => {
       const { owner } = electL2(asked, ENDPOINTS, given)
@@ -62,7 +62,7 @@ test('exactly the winner of the whole election announces, and exactly one node a
   )
 })
 
-test('the node that takes over from a dead owner had left the address to that owner, so it plans the address first', () => {
+test('planL2 on the successor names the owner as the outranking node, so the address is replanned first when the owner fails', () => {
   fc.assert(
     fc.property(rings, services, (given, asked) => {
       const { owner } = electL2(asked, ENDPOINTS, given)
@@ -75,7 +75,7 @@ test('the node that takes over from a dead owner had left the address to that ow
   )
 })
 
-test("among 60 nodes, 0 of 150 owners differ from MetalLB's rule", () => {
+test('planL2 elects the same owner as MetalLB for 150 addresses among 60 nodes', () => {
   const names = Array.from({ length: 60 }, (_, at) => `node-${at}`)
   const given = world({ nodes: names.map((name) => node(name)), l2: [l2Ad(names)] })
   for (let last = 1; last <= 150; last++) {

@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The short cut of the election in a large ring. A speaker needs not know the owner of an address to stay silent: one
- * node that comes before it is enough. Among N nodes it finds that node after about ln N hashes, 7 among 1,000, and only
- * the owner holds the whole election. Nothing is remembered, so the first plan is as fast as every later one.
+ * Implements a shortcut for the Layer 2 election in large clusters. To decide that it does not announce, a speaker only
+ * needs to find one node that outranks it, not the owner. Among N nodes this takes about ln N hashes (7 for 1,000
+ * nodes), and only the owner runs the full election. Nothing is cached, so the first plan is as fast as later ones.
  */
 import { comesBefore } from './election.ts'
 import { obstacleOn, type Qualification, shortcomingsOf } from './eligibility.ts'
 import { FEW_SPEAKERS, findAround } from './grounds.ts'
 
-/** A node that certainly comes before `node` for the address `ip`. Null: only the whole election can tell. */
+/**
+ * Returns a node that definitely outranks `node` in the Layer 2 election for `ip`, or null if only the full election
+ * can decide.
+ */
 export function nodeAheadOf(node: string, contest: Qualification & Readonly<{ ip: string }>): string | null {
   const { world, serving, ads, ip } = contest
   const { speakers, drained, unaware, seniority } = world
@@ -22,7 +25,7 @@ export function nodeAheadOf(node: string, contest: Qualification & Readonly<{ ip
   const isAhead = (other: string) => {
     const theirs = shortcomings(other)
     if (theirs !== own) return theirs < own
-    // Whether a drained node, or one that knows nothing of draining, answers depends on third nodes.
+    // Whether a drained node, or a node without drain support, announces depends on third nodes.
     if (drained?.size && (drained.has(other) || unaware?.has(other))) return false
     const { turn = 0, waits = false } = seniority?.get(other) ?? {}
     if (ours?.waits && turn < ours.turn) return true

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds nodes with equal BGP plans, so that a plan for a whole cluster is computed for one of them. */
+/**
+ * Groups nodes that have equal BGP plans, so that a cluster-wide plan needs to be computed for only one node per group.
+ */
 import type { World } from './world.ts'
 
 /**
- * Groups the live nodes. The nodes of a group are selected by the same BGPAdvertisements and BGPPeers, and are equally
- * fit. Their results of `planBgp` can still differ by the location of endpoints (externalTrafficPolicy Local).
+ * Groups the live nodes that the same BGPAdvertisements and BGPPeers select and that are equally eligible. Within a
+ * group, the results of `planBgp` can still differ by endpoint location (externalTrafficPolicy Local).
  */
 export function alikeNodes({ model, speakers, drained }: World): readonly (readonly string[])[] {
   const sets = [...[...model.bgpByPool.values()].flat(), ...model.peers].map(({ nodes }) => nodes)

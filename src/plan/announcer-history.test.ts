@@ -7,23 +7,28 @@ const OLD = { key: 'default/old', externalTrafficPolicy: 'Local' } as const
 
 /** Before each case, nodes a and b announce the address for OLD. */
 const CASES = [
-  { name: 'a rolling update adds no former node', service: OLD, nodes: ['b', 'c'], former: [] },
+  { name: 'records no former node during a rolling update', service: OLD, nodes: ['b', 'c'], former: [] },
   {
-    name: 'a move keeps the nodes that the new Service lacks',
+    name: 'records the nodes that the new Service does not use after an address move',
     service: { ...OLD, key: 'default/new' },
     nodes: ['b', 'c'],
     former: ['a'],
   },
   {
-    name: 'so does a new traffic policy',
+    name: 'records the dropped nodes after a change of the traffic policy',
     service: { ...OLD, externalTrafficPolicy: 'Cluster' },
     nodes: ['b'],
     former: ['a'],
   },
-  { name: 'so does a selector that replaces all nodes', service: OLD, nodes: ['c'], former: ['a', 'b'] },
+  {
+    name: 'records the former nodes after a selector change replaces all nodes',
+    service: OLD,
+    nodes: ['c'],
+    former: ['a', 'b'],
+  },
 ] as const
 for (const { name, service, nodes, former } of CASES) {
-  test(`updateAnnouncerHistory: ${name}`, () => {
+  test(`updateAnnouncerHistory ${name}`, () => {
     const withoutEndpoints = updateAnnouncerHistory(updateAnnouncerHistory(undefined, OLD, ['a', 'b']), OLD, [])
     const changed = updateAnnouncerHistory(withoutEndpoints, service, nodes)
     assert.deepEqual(updateAnnouncerHistory(changed, service, nodes)?.former, former)

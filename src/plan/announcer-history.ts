@@ -1,25 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tracks the nodes that announced an address for other Pods than the present ones. After `kubectl metallb move`, or a
- * change of the selector or the traffic policy, those Pods still run, and their nodes still hold connections.
+ * Tracks the nodes that announced an address while it pointed to other Pods. After `kubectl metallb move`, or a change
+ * of the selector or the traffic policy, those Pods still run, and their nodes still hold connections.
  */
 import type { AnnouncedService } from '../model/service.ts'
 
 export type AnnouncerHistory = Readonly<{
   /** The Service and traffic policy that `current` belongs to. */
   source: string
-  /** The nodes that may announce the address, as far as they fit; the likeliest first. */
+  /** The nodes that may announce the address, most likely first, truncated to the size limit. */
   current: readonly string[]
-  /** The nodes that could announce it before and cannot now, the latest first. */
+  /** The nodes that could announce the address before but no longer can, most recent first. */
   former: readonly string[]
 }>
 
-/** A packet visits four nodes at most, so more names would never be used. */
+/** Maximum number of nodes per list. A forwarded packet visits at most four nodes, so more would never be used. */
 const MAX_NODES = 4
 
 /**
- * Returns the history after a plan in which `nodes` may announce the address for `service`. A rolling update, which replaces
- * the nodes one by one, adds no former node: a Pod that has gone leaves no connections.
+ * Returns an address's announcer history after a plan in which `nodes` may announce it for `service`. A rolling update,
+ * which replaces the nodes one at a time, adds no former node because a deleted Pod leaves no connections.
  */
 export function updateAnnouncerHistory(
   before: AnnouncerHistory | undefined,

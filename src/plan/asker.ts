@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which node asks the link whether an address is answered. Every speaker computes it alone, as it does the election. */
+/**
+ * Assigns each Layer 2 address to the node that verifies it with ARP/NDP probes. Like the election, the assignment is
+ * computed independently by every speaker.
+ */
 import type { Claim } from '../l2/claims.ts'
 import { formatIp, parseIp } from '../lib/ip.ts'
 import type { Endpoint } from '../model/endpoint.ts'
@@ -9,12 +12,13 @@ import { ALL_NODES, findAround } from './grounds.ts'
 import { planL2, surveyL2 } from './l2.ts'
 import type { Site, World } from './world.ts'
 
-/** An address that a node asks for, and the node that should answer. */
+/** An address that a node probes with ARP/NDP, and the node that is expected to reply. */
 export type Duty = Claim & Readonly<{ owner: string }>
 
 /**
- * The addresses of a Service that `node` asks for. A node does not hear its own answer, so the next speaker of ours in the
- * network of the address asks, whether or not it may announce the address. Without one, the owner asks for strangers.
+ * Returns the addresses of a Service that the given node must probe. A node cannot receive its own reply, so the next
+ * metallb-ts speaker in the address's subnet probes, even if it is not eligible to announce. If there is none, the
+ * owner probes for external hosts.
  */
 export function dutiesOf(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): readonly Duty[] {
   const mayAsk = ({ ip }: Readonly<{ ip: string }>) => isAmongFirstTwo(ip, site)
@@ -26,7 +30,10 @@ export function dutiesOf(service: AnnouncedService, endpoints: readonly Endpoint
   return duties.filter((duty) => askerOf(duty, site) === site.node)
 }
 
-/** Preferences do not count: the second choice of all addresses would have to ask for all of them. */
+/**
+ * Selects the node that probes an address. Node preferences are ignored, because otherwise the second most preferred
+ * node would have to probe every address.
+ */
 function askerOf({ ip, owner }: Duty, { world, restsOn }: Site): string {
   const isNear = nearTo(ip, world)
   if (!isNear(owner)) return owner
@@ -36,7 +43,10 @@ function askerOf({ ip, owner }: Duty, { world, restsOn }: Site): string {
   return asker ?? owner
 }
 
-/** Only one of the first two can be the asker, since one of them may be the owner. That takes few hashes in any ring. */
+/**
+ * Reports whether the node is among the first two in hash order, which is necessary to be the prober because only the
+ * owner can be skipped. This needs few hashes at any cluster size.
+ */
 function isAmongFirstTwo(text: string, { world, node, restsOn }: Site): boolean {
   const ip = parseIp(text)
   const isNear = ip && world.networks?.around(ip)
@@ -48,7 +58,7 @@ function isAmongFirstTwo(text: string, { world, node, restsOn }: Site): boolean 
   return ahead.length < 2
 }
 
-/** Whether the node answers for an address outside its networks, for which no other node asks. */
+/** Reports whether the node announces an address outside its subnets, which no other node probes. */
 function isLoneOwner(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): boolean {
   const isFar = service.ingress.some(({ ip }) => !nearTo(ip, site.world)(site.node))
   return isFar && planL2(service, endpoints, site).announce

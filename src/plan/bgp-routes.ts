@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The routes that the advertisements of one Service make for the session with one peer. */
+/** Builds the BGP routes of one Service for one peer from the Service's BGPAdvertisements. */
 import type { Route } from '../bgp/route.ts'
 import type { Family, Ip } from '../lib/ip.ts'
 import { type Cidr, mask, sameCidr } from '../lib/prefix.ts'
@@ -7,12 +7,16 @@ import type { BgpAdvertisement, Community } from '../model/advertisement.ts'
 import { isInternal, type Peer } from '../model/peer.ts'
 
 /**
- * The advertisements of one node for one Service, without conflicts, and the addresses of that Service. `rank`: the place
- * of this cluster among several that announce them; null or absent: the advertisements decide.
+ * Input for building a Service's BGP routes on one node: its conflict-free advertisements and its addresses. `rank` is
+ * this cluster's priority among several clusters that announce the addresses; if it is null or absent, the
+ * advertisements set the attributes.
  */
 export type Offer = Readonly<{ ads: readonly BgpAdvertisement[]; ips: readonly Ip[]; rank?: number | null }>
 
-/** One route for each prefix that an advertisement offers to this peer and that the session carries. */
+/**
+ * Builds one BGP route for each prefix that an advertisement sends to the given peer, limited to the address families
+ * of the session.
+ */
 export function routesFor(peer: Peer, { ads, ips, rank = null }: Offer): Route[] {
   const groups: { prefix: Cidr; ads: BgpAdvertisement[] }[] = []
   for (const ip of ips) {
@@ -29,12 +33,15 @@ export function routesFor(peer: Peer, { ads, ips, rank = null }: Offer): Route[]
   return rank === null ? routes : routes.map((route) => ({ ...route, ...preferenceOf(rank, peer) }))
 }
 
-/** Whether the advertisement is for this peer. One that names no peers is for all of them. */
+/** Reports whether a BGPAdvertisement applies to a peer. An advertisement without spec.peers applies to all peers. */
 export function admits({ peers }: BgpAdvertisement, { name }: Peer): boolean {
   return peers.size === 0 || peers.has(name)
 }
 
-/** Whether the session carries the family: that of the peer's address; both if configured, or on an interface. */
+/**
+ * Reports whether a BGP session carries an address family: the family of the peer's address, or both for
+ * dualStackAddressFamily and unnumbered peers.
+ */
 function carries({ address, dualStackAddressFamily }: Peer, family: Family): boolean {
   return address === null || dualStackAddressFamily || address.family === family
 }
@@ -45,8 +52,8 @@ function aggregateOf(ip: Ip, { aggregationLength, aggregationLengthV6 }: BgpAdve
 }
 
 /**
- * Merges the advertisements for one prefix: all communities, the lowest MED, the longest prepend. They have the same
- * localPref: otherwise the Service would not be announced (`localPrefsClash`).
+ * Merges the advertisements for one prefix into a route with all communities, the lowest MED and the longest prepend.
+ * Their localPref values are equal, because otherwise the Service would not be announced (`localPrefsClash`).
  */
 function routeOf(prefix: Cidr, ads: readonly BgpAdvertisement[], peer: Peer): Route {
   const meds = ads.flatMap(({ med }) => med ?? [])
@@ -55,21 +62,26 @@ function routeOf(prefix: Cidr, ads: readonly BgpAdvertisement[], peer: Peer): Ro
     localPref: ads[0]?.localPref ?? null,
     ...communitiesOf(ads.flatMap(({ communities }) => communities)),
     med: meds.length === 0 ? null : Math.min(...meds),
-    // RFC 4271 §5.1.2: the path does not grow inside an AS.
+    // RFC 4271 §5.1.2: AS_PATH is not modified towards an internal peer.
     prepend: isInternal(peer) ? [] : prependOf(ads, peer),
   }
 }
 
-/** For rank 0: what routers assume without one. */
+/** LOCAL_PREF of rank 0, which is the default that routers assume. */
 const BEST_LOCAL_PREF = 100
 
-/** What makes routers of any AS prefer the cluster with the lowest rank. */
+/**
+ * Returns the LOCAL_PREF, MED and AS_PATH prepend that make routers in any AS prefer the cluster with the lowest rank.
+ */
 function preferenceOf(rank: number, peer: Peer): Pick<Route, 'localPref' | 'med' | 'prepend'> {
   const prepend = isInternal(peer) ? [] : Array.from({ length: rank }, () => asnFor(peer))
   return { localPref: BEST_LOCAL_PREF - rank, med: rank, prepend }
 }
 
-/** The AS number that the peer sees. Our other one may be the peer's own, and it would drop the route as a loop. */
+/**
+ * Returns the local AS number as the peer sees it. Prepending myASN instead of localASN could insert the peer's AS
+ * number, and the peer would drop the route as a loop.
+ */
 function asnFor({ localAsn, myAsn }: Peer): number {
   return localAsn ?? myAsn
 }
@@ -86,8 +98,8 @@ function communitiesOf(all: readonly Community[]): Pick<Route, 'communities' | '
 }
 
 /**
- * Of equally long prepends the one with the lower AS number counts, so that the order of advertisements does not
- * matter.
+ * Returns the longest AS_PATH prepend of the advertisements. Ties go to the lower AS number, so that the order of
+ * advertisements does not matter.
  */
 function prependOf(ads: readonly BgpAdvertisement[], peer: Peer): readonly number[] {
   let best = { count: 0, asn: 0 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** BGP: every node that can forward announces, and routers spread the traffic. This decides for one node. */
+/**
+ * Plans the BGP routes of one node for one Service. Every node that can forward the traffic announces, and the routers
+ * balance across them (ECMP).
+ */
 import type { PeerRoute } from '../bgp/rib-offers.ts'
 import { sameIp } from '../lib/ip.ts'
 import type { BgpAdvertisement } from '../model/advertisement.ts'
@@ -21,10 +24,13 @@ import type { Site, World } from './world.ts'
 
 export type { PeerRoute } from '../bgp/rib-offers.ts'
 
-/** At most one route per peer and prefix, in the order of the model's peers. */
+/**
+ * A node's BGP routes for a Service, or the reason why it announces none. There is at most one route per peer and
+ * prefix, in the order of the configured peers.
+ */
 export type BgpPlan = Readonly<{ announce: true; routes: readonly PeerRoute[] }> | Silence
 
-/** What `node` announces for this Service, and to which peers, or why it announces nothing. */
+/** Returns the BGP routes that a node announces for a Service and their peers, or the reason why it announces none. */
 export function planBgp(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): BgpPlan {
   const holding = holdingOf(service, site.world.model)
   if (!holding.ok) return holding.silence
@@ -48,8 +54,8 @@ export function planBgp(service: AnnouncedService, endpoints: readonly Endpoint[
 }
 
 /**
- * The plan without the BGPPeers that our node cannot have a session with; `deaf` has the reasons by name. If no other
- * peer is left, nothing is announced.
+ * Removes from a BGP plan the routes to peers with which the local node cannot have a session. `unusablePeers` maps
+ * BGPPeer names to reasons. If no peer remains, the Service is not announced.
  */
 export function heardBgp(plan: BgpPlan, deaf: ReadonlyMap<string, string>): BgpPlan {
   if (!plan.announce || deaf.size === 0) return plan
@@ -74,7 +80,10 @@ function nothingToSay(
   )
 }
 
-/** The rule that rejects a configuration, here also for advertisements with serviceSelectors. */
+/**
+ * Checks the advertisements for conflicting localPref values. Configuration validation applies the same rule; this
+ * check also covers advertisements with serviceSelectors.
+ */
 function conflictOf(
   ads: readonly BgpAdvertisement[],
   { key }: AnnouncedService,
@@ -93,7 +102,7 @@ function conflictOf(
   return null
 }
 
-/** Why our node cannot announce anything, whatever the others do. */
+/** Returns the reason why a node cannot announce any Service regardless of the other nodes, or null if it can. */
 function unfit({ world, node }: Site): Silence | null {
   const state = world.model.nodes.get(node)
   if (state?.networkUnavailable) {
@@ -110,9 +119,10 @@ function unfit({ world, node }: Site): Silence | null {
 }
 
 /**
- * A node that has only terminating endpoints, fails the health check of a Service, or is about to leave, announces it only
- * if no better node can: none of these ever takes the last route away. A leaving node still serves, so it is better than
- * one that fails. Terminating endpoints weigh most, because the health check notices them seconds later.
+ * Returns a skip reason if the node is degraded and a better node can announce the Service, so that the last route is
+ * never withdrawn. A node is degraded if it has only terminating endpoints, fails the health check, or is leaving. A
+ * leaving node still serves, so it ranks above a failing one. Terminating endpoints weigh most, because the health
+ * check detects them only seconds later.
  */
 function outdone(
   service: AnnouncedService,
@@ -159,21 +169,27 @@ function outdone(
   return silence('healthCheckFailing', message)
 }
 
-/** What happens to the node, as the end of a sentence; null: it stays. */
+/** Returns why a node is leaving ("being deleted", "shutting down" or "drained"), or null if it is not. */
 function whyLeaving(node: string, { model, drained }: World): string | null {
   const leaving = model.nodes.get(node)?.leaving
   if (leaving) return leaving === 'deleted' ? 'being deleted' : 'shutting down'
   return drained?.has(node) ? 'drained' : null
 }
 
-/** The nodes that may have a session with the peer. A sourceAddress of a Node restricts it to that node. */
+/**
+ * Returns the nodes that may have a BGP session with a peer. A sourceAddress that belongs to a Node restricts the peer
+ * to that node.
+ */
 export function nodesWith({ nodes, sourceAddress }: Peer, model: Model): ReadonlySet<string> {
   if (sourceAddress === null) return nodes
   const owners = [...model.nodes.values()].filter((node) => node.addresses.some((ip) => sameIp(ip, sourceAddress)))
   return owners.length === 0 ? nodes : nodes.intersection(new Set(owners.map(({ name }) => name)))
 }
 
-/** Why no endpoint can serve. One without an address does not count, and each is judged without the other slices. */
+/**
+ * Returns a skip reason if no endpoint can serve the traffic that arrives at the node. Endpoints without an address are
+ * ignored, and each is evaluated independently of other EndpointSlices.
+ */
 function unserved(
   { key, externalTrafficPolicy }: AnnouncedService,
   endpoints: readonly Endpoint[],
@@ -189,7 +205,10 @@ function unserved(
   return serving.length > 0 ? null : withoutEndpoints(key)
 }
 
-/** No endpoint of the Service `key` can serve, so that no node should announce it. */
+/**
+ * Builds the `noEndpoints` skip result for the Service `key`, which no node should announce because no endpoint can
+ * serve.
+ */
 export function withoutEndpoints(key: string): Silence {
   return silence('noEndpoints', `${key} has no endpoint that can serve, on any node`)
 }

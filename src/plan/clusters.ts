@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What changes for a Service whose address several clusters announce (model/fleet.ts). While the Service still has another
- * address, nothing does: no other cluster announces that one.
+ * Applies the multi-cluster rules to a Service whose address several clusters announce (see model/fleet.ts). The rules
+ * do not apply while the Service still has a different address, which no other cluster announces.
  */
 import { formatIp, parseIp } from '../lib/ip.ts'
 import { FLEET_ADDRESS, FLEET_RANK, type FleetRoute, fleetRouteOf, needsPermit } from '../model/fleet.ts'
@@ -13,8 +13,8 @@ import type { World } from './world.ts'
 const AS_ADVERTISED: FleetRoute = { announces: true, rank: null }
 
 /**
- * How this cluster announces the addresses by BGP. For a strict Service only the permit counts, because no annotation can change
- * while the API server is away.
+ * Returns whether this cluster announces a Service's addresses over BGP, and with which rank. For a single-active
+ * Service only the permit decides, because annotations cannot change while the API server is unavailable.
  */
 export function clusterRouteOf(
   service: AnnouncedService,
@@ -27,14 +27,14 @@ export function clusterRouteOf(
   return annotations[FLEET_ADDRESS] === undefined || isShared(service, { ips }) ? fleetRouteOf(service) : AS_ADVERTISED
 }
 
-/** Whether other clusters may announce one of the addresses, too. */
+/** Reports whether other clusters may also announce one of the Service's addresses. */
 function isShared({ annotations }: AnnouncedService, { ips }: Pick<HeldAddresses, 'ips'>): boolean {
   const address = annotations[FLEET_ADDRESS]
   const ip = address === undefined ? undefined : parseIp(address)
   return ip !== undefined && ips.has(formatIp(ip))
 }
 
-/** Why this cluster sends no routes, as others serve. */
+/** Builds the `clusterWithdrawn` skip result for a Service that other clusters serve. */
 export function withdrawn({ key, namespace, name }: AnnouncedService): Silence {
   const message =
     `this cluster has withdrawn ${key}, because other clusters serve it; ` +
@@ -42,10 +42,13 @@ export function withdrawn({ key, namespace, name }: AnnouncedService): Silence {
   return silence('clusterWithdrawn', message)
 }
 
-/** Why no node answers on Layer 2: on a common network, each of the clusters would. Null: the address is of this cluster only. */
+/**
+ * Returns a skip reason if a multi-cluster Service must not be announced on Layer 2, where every cluster on a shared
+ * network would reply. Returns null if the address belongs only to this cluster.
+ */
 export function whyNotOnLayer2(service: AnnouncedService, holding: Pick<HeldAddresses, 'ips' | 'ip'>): Silence | null {
   if (needsPermit(service)) {
-    // Neighbours remember a MAC address for minutes or hours, and go on sending to it.
+    // Neighbors cache a MAC address for minutes or hours, and keep sending to it.
     const message = `the GlobalService ${service.key} is strict, and only BGP can take an address away at once; add a BGPAdvertisement for its pool`
     return silence('sharedByClusters', message)
   }

@@ -5,18 +5,18 @@ import * as fc from 'fast-check'
 import { l2Ad } from '../../test/plan/sample-world.ts'
 import { rankingOf, winnerOf } from './election.ts'
 
-// Orders that MetalLB's speakers agree on: candidates (with their scores), address, expected order.
+// Test vectors that match upstream MetalLB's election: candidates with their scores, address, and expected order.
 const VECTORS: [string, Record<string, number>, string, string[]][] = [
   ['three nodes', { 'node-a': 0, 'node-b': 0, 'node-c': 0 }, '10.0.0.1', ['node-b', 'node-a', 'node-c']],
   [
-    'the next address goes elsewhere',
+    'three nodes and the next address',
     { 'node-a': 0, 'node-b': 0, 'node-c': 0 },
     '10.0.0.2',
     ['node-b', 'node-c', 'node-a'],
   ],
-  ['equal scores leave it to the hash', { 'node-a': 70, 'node-b': 70 }, '10.20.30.1', ['node-b', 'node-a']],
+  ['equal scores, which the hash decides', { 'node-a': 70, 'node-b': 70 }, '10.20.30.1', ['node-b', 'node-a']],
   [
-    'a score comes before the hash',
+    'a score that overrides the hash',
     { 'edge-a': 100, 'edge-b': 0, 'worker-a': 0, 'worker-b': 0 },
     '10.20.30.1',
     ['edge-a', 'edge-b', 'worker-a', 'worker-b'],
@@ -27,13 +27,13 @@ const VECTORS: [string, Record<string, number>, string, string[]][] = [
     '10.20.30.1',
     ['edge-b', 'edge-a', 'worker-a'],
   ],
-  ['a pair', { iris1: 0, iris2: 0 }, '10.20.30.1', ['iris2', 'iris1']],
-  ['a pair, next address', { iris1: 0, iris2: 0 }, '10.20.30.2', ['iris1', 'iris2']],
-  ['one node', { only: 0 }, '10.20.30.1', ['only']],
+  ['two nodes', { iris1: 0, iris2: 0 }, '10.20.30.1', ['iris2', 'iris1']],
+  ['two nodes and the next address', { iris1: 0, iris2: 0 }, '10.20.30.2', ['iris1', 'iris2']],
+  ['a single node', { only: 0 }, '10.20.30.1', ['only']],
   ['nobody', {}, '10.20.30.1', []],
 ]
 for (const [name, scores, ip, order] of VECTORS) {
-  test(`election: ${name}`, () => {
+  test(`rankCandidates matches MetalLB's order for ${name}`, () => {
     const nodes = Object.keys(scores)
     const ads = [l2Ad(nodes, { scores: new Map(Object.entries(scores)) })]
     for (const candidates of [nodes, nodes.toReversed()]) {
@@ -44,7 +44,7 @@ for (const [name, scores, ip, order] of VECTORS) {
 }
 
 const preferring = (node: string, weight: number) => l2Ad(['a', 'b'], { scores: new Map([[node, weight]]) })
-test('election: scores of several advertisements add up', () => {
+test('electWinner adds up the scores of several advertisements', () => {
   const ballot = { candidates: ['a', 'b'], ip: '10.0.0.1' }
   const lead = [preferring('a', 60), preferring('b', 50), preferring('b', 20)]
   assert.equal(winnerOf({ ...ballot, ads: lead }), 'b')
@@ -62,7 +62,7 @@ const ballotOf = ({ candidates, weights, ip }: { candidates: string[]; weights: 
   return { candidates, ads: [l2Ad(candidates, { scores })], ip }
 }
 
-test('election: the winner is the first of the ranking, whatever the order of the candidates', () => {
+test('electWinner returns the top-ranked node regardless of the order of candidates', () => {
   fc.assert(
     fc.property(elections, (election) => {
       const ballot = ballotOf(election)
@@ -73,7 +73,7 @@ test('election: the winner is the first of the ranking, whatever the order of th
   )
 })
 
-test('election: whoever leaves, the others keep their order', () => {
+test('rankCandidates keeps the order of the remaining nodes when any node leaves', () => {
   fc.assert(
     fc.property(elections, fc.nat(), (election, pick) => {
       const ballot = ballotOf(election)

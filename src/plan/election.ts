@@ -1,32 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The Layer 2 election. Every speaker computes it alone, and all get the same result, because it depends only on the
- * candidates, the advertisements' preferences and the address. MetalLB's speakers use the same order and are members of
- * the same ring, so both kinds agree while one replaces the other.
+ * Implements the Layer 2 leader election by rendezvous hashing. Every speaker computes it independently and gets the
+ * same result, because it depends only on the candidates, the advertisements' node preferences and the address.
+ * Upstream MetalLB speakers use the same order and join the same memberlist, so both implementations agree during a
+ * migration.
  *
- * The order: higher score first, then by the bytes of SHA-256("<node>#<address>"). No state is kept: when a node that
- * did not win goes away, nothing changes; when the winner comes back, it wins again.
+ * Candidates are ordered by descending score, then by the bytes of SHA-256("<node>#<address>"). The election is
+ * stateless: losing a node other than the winner changes nothing, and a returning winner wins again.
  *
- * A drained winner hands over to the next node that is not drained and whose speaker knows of this. If there is none, it
- * keeps the address. Speakers that do not know of draining expect the winner to answer, and neither take over nor
- * disturb.
+ * A drained winner hands over to the next node that is not drained and whose speaker supports draining. If there is
+ * none, it keeps the address. Speakers without drain support expect the winner to reply, so they neither take over nor
+ * interfere.
  */
 import { hash } from 'node:crypto'
 import type { L2Advertisement } from '../model/advertisement.ts'
 import type { World } from './world.ts'
 
-/** The candidates of an election, and the address (canonical text, the first one of the Service). */
+/**
+ * Input of the Layer 2 election: the candidate nodes, the advertisements, and the Service's first address in canonical
+ * form.
+ */
 export type Ballot = Pick<World, 'drained' | 'unaware'> &
   Readonly<{ candidates: readonly string[]; ads: readonly L2Advertisement[]; ip: string }>
 
-/** The first of `rankingOf`, found without sorting; null: there are no candidates. */
+/**
+ * Returns the node that wins the Layer 2 election, or null if there are no candidates. It equals the first entry of
+ * `rankCandidates`, but avoids sorting.
+ */
 export function winnerOf(ballot: Ballot): string | null {
   const first = firstOf(ballot)
   if (first === null || !ballot.drained?.has(first)) return first
   return firstOf({ ...ballot, candidates: ballot.candidates.filter((node) => mayInherit(node, ballot)) }) ?? first
 }
 
-/** Whether the node may take over from one that is drained. */
+/** Reports whether a node may take over from a drained node. */
 function mayInherit(node: string, { drained, unaware }: Ballot): boolean {
   return !drained?.has(node) && !unaware?.has(node)
 }
@@ -54,7 +61,10 @@ function firstOf(ballot: Ballot): string | null {
   return winner.node
 }
 
-/** All candidates in order: the first one answers, and the others would take over one after another. */
+/**
+ * Returns all candidates of a Layer 2 election in order: the first announces, and the others are its successors on
+ * failover.
+ */
 export function rankingOf(ballot: Ballot): string[] {
   const entries = ballot.candidates.map((node) => {
     return { node, score: scoreOf(node, ballot), digest: digestOf(node, ballot.ip) }
@@ -67,7 +77,10 @@ export function rankingOf(ballot: Ballot): string[] {
   return [...new Set([...heirs, ...order])]
 }
 
-/** Tells for any other node whether it comes before `node` by score and hash. Each answer costs at most one hash. */
+/**
+ * Returns a predicate that reports whether another node outranks `node` by score and hash. Each call computes at most
+ * one hash.
+ */
 export function comesBefore(node: string, ballot: Pick<Ballot, 'ads' | 'ip'>): (other: string) => boolean {
   const [score, digest] = [scoreOf(node, ballot), digestOf(node, ballot.ip)]
   return (other) => {
@@ -82,7 +95,10 @@ function scoreOf(node: string, { ads }: Pick<Ballot, 'ads'>): number {
   return score
 }
 
-/** As hexadecimal text: it sorts like the bytes, and node:crypto makes it four times faster than a Buffer. */
+/**
+ * Returns the election hash of a node and an address in hexadecimal, which sorts like the bytes and which node:crypto
+ * produces four times faster than a Buffer.
+ */
 function digestOf(node: string, ip: string): string {
   return hash('sha256', `${node}#${ip}`, 'hex')
 }

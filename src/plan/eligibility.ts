@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The conditions for announcing a Service, and the nodes that may answer for it on Layer 2. */
+/**
+ * Implements the preconditions for announcing a Service, and the rules that make a node eligible to announce it on
+ * Layer 2.
+ */
 
 import { formatIp, type Ip, parseIp } from '../lib/ip.ts'
 import { type NeighborProtocol, protocolOf } from '../lib/neighbors.ts'
@@ -19,17 +22,24 @@ import { type Silence, type SilenceReason, silence } from './silence.ts'
 import { findTerminatingNodes } from './terminating.ts'
 import type { World } from './world.ts'
 
-/** The addresses of a Service, all from one pool, by canonical text in the order of its status. `ip` is the first. */
+/**
+ * The addresses of a Service, all from one pool, keyed by canonical text in the order of its status. `ip` is the first
+ * address.
+ */
 export type HeldAddresses = Readonly<{ ok: true; ips: ReadonlyMap<string, Ip>; ip: string; pool: Pool }>
 
-/** The Service is not announced, whichever node is asked. */
+/** Result for a Service that no node announces, for a reason that does not depend on the node. */
 export type Silenced = Readonly<{ ok: false; silence: Silence }>
 
+/** Builds the result for a Service that no node announces, with a reason code and a message. */
 export function silenced(reason: SilenceReason, message: string): Silenced {
   return { ok: false, silence: silence(reason, message) }
 }
 
-/** The part of the decision that both protocols share. Pools are searched regardless of avoidBuggyIPs. */
+/**
+ * Validates the preconditions that Layer 2 and BGP share, and returns the Service's addresses and pool, or a skip
+ * reason. The pool lookup ignores avoidBuggyIPs.
+ */
 export function holdingOf(service: AnnouncedService, model: Model): HeldAddresses | Silenced {
   const { key, type, ingress } = service
   if (type !== 'LoadBalancer') {
@@ -54,7 +64,10 @@ export function holdingOf(service: AnnouncedService, model: Model): HeldAddresse
   return silenced('ipNotAllowed', `no single IPAddressPool holds ${held} of ${key}; the controller will assign it anew`)
 }
 
-/** Returns a truncated field that decides how the Service is announced. Labels only do if an advertisement selects by them. */
+/**
+ * Returns a truncated field of the Service that affects how it is announced. Labels matter only if an advertisement has
+ * serviceSelectors.
+ */
 function findUnknownField(service: AnnouncedService, { name }: Pool, model: Model): LimitedField | undefined {
   if (!service.truncated) return undefined
   const ads = [...(model.l2ByPool.get(name) ?? []), ...(model.bgpByPool.get(name) ?? [])]
@@ -62,37 +75,42 @@ function findUnknownField(service: AnnouncedService, { name }: Pool, model: Mode
   return findTruncated(service, 'metadata.annotations', 'status.loadBalancer.ingress', ...labels)
 }
 
-/** What decides which nodes may answer for a Service, once its advertisements are known. */
+/** Input of the rules that decide which nodes are eligible to announce a Service on Layer 2. */
 export type Qualification = Readonly<{
   world: World
   /** The pool's advertisements that select the Service, on any node. */
   ads: readonly L2Advertisement[]
-  /** Nodes with an endpoint that can serve; null: the location does not matter (policy Cluster). */
+  /** Nodes with an endpoint that can serve, or null if endpoint location does not matter (policy Cluster). */
   serving: ReadonlySet<string> | null
-  /** Those of `serving` that have only terminating endpoints. */
+  /** The subset of `serving` that has only terminating endpoints. */
   terminating: ReadonlySet<string>
-  /** The health check of this Service, which each node runs on itself; null: there is none. */
+  /** The Service's health check, which each node runs against itself, or null if there is none. */
   gate: Gate | null
-  /** Whether a node has an address in the network of the Service's address; null: that does not count. */
+  /**
+   * Reports whether a node has an address in the subnet of the Service's address. It is null if subnets are ignored.
+   */
   isInNetwork: ((node: string) => boolean) | null
   /** The protocols of the Service's addresses. A candidate must be able to answer at least one of them. */
   protocols: readonly NeighborProtocol[]
-  /** A node that can answer all of these comes before one that cannot. */
+  /** A node that can answer all of these protocols is preferred to one that cannot. */
   preferredProtocols: readonly NeighborProtocol[]
 }>
 
-/** The qualification of a Service. The location of endpoints counts only for externalTrafficPolicy Local. */
+/**
+ * Builds the input of the Layer 2 eligibility rules for a Service. Endpoint location matters only for
+ * externalTrafficPolicy Local.
+ */
 export function qualify(
   service: AnnouncedService,
   endpoints: readonly Endpoint[],
   { world, ads, holding }: Pick<Qualification, 'world' | 'ads'> & Readonly<{ holding: HeldAddresses }>,
 ): Qualification {
   const gate = world.mixedGates?.has(holding.ip) ? null : gateOf(service)
-  // As in the election, only the first address counts: Services that share it must get the same node.
+  // As in the election, only the first address is used, because Services that share it must get the same node.
   const first = holding.ips.get(holding.ip)
   const isInNetwork = (first && !world.hasLegacySpeaker && world.networks?.around(first)) || null
   const protocols = [...holding.ips.keys()].map(protocolOf)
-  // A single-stack and a dual-stack Service can share an address, so both go by the families of their pool.
+  // A single-stack and a dual-stack Service can share an address, so both use the families of their pool.
   const wanted = hasAnnotation(service, 'allow-shared-ip') ? listProtocols(holding.pool) : protocols
   const terminating = findTerminatingNodes(service, endpoints, world)
   const from = {
@@ -110,8 +128,8 @@ export function qualify(
 }
 
 /**
- * The nodes that may answer, in any order. Neither the network of the address nor a health check excludes all of them:
- * a condition that no remaining node meets is ignored.
+ * Returns the eligible nodes with the lowest penalty, in no particular order. The subnet rule and the health check
+ * never exclude all nodes: a condition that no remaining node meets is ignored.
  */
 export function candidatesOf(qualification: Qualification): string[] {
   const ungated = { ...qualification, gate: null }
@@ -127,7 +145,7 @@ export function candidatesOf(qualification: Qualification): string[] {
   return withoutWaiting(best, qualification.world)
 }
 
-/** A node that waits after its return is passed over if a node that was there before it can answer, and is not drained. */
+/** Removes nodes in failback hold-down if a node that joined earlier is a candidate and is not drained. */
 function withoutWaiting(nodes: string[], { seniority, drained }: World): string[] {
   if (!seniority) return nodes
   const turnOf = (node: string) => seniority.get(node)?.turn ?? 0
@@ -136,9 +154,10 @@ function withoutWaiting(nodes: string[], { seniority, drained }: World): string[
 }
 
 /**
- * What makes a node a later choice, as a number. From the heaviest to the lightest: it is outside the network, it has only
- * terminating endpoints, it cannot answer for one address family, it fails the health check. The health check comes last
- * because it lags: for some seconds it still passes beside a terminating Pod, and still fails beside a new one.
+ * Returns a function that computes a node's penalty in the Layer 2 election. In descending weight, a node is penalized
+ * for being outside the subnet, having only terminating endpoints, not supporting one address family, and failing the
+ * health check. The health check weighs least because it lags: for some seconds it still passes for a terminating Pod,
+ * and still fails for a new one.
  */
 export function shortcomingsOf(qualification: Qualification): (node: string) => number {
   const { gate, world, isInNetwork, terminating } = qualification
@@ -150,13 +169,16 @@ export function shortcomingsOf(qualification: Qualification): (node: string) => 
     (failing?.has(node) ? 1 : 0)
 }
 
-/** Whether the node reports that it cannot answer one of the preferred protocols. */
+/** Reports whether a node has published that it cannot answer one of the preferred protocols (ARP or NDP). */
 export function lacksProtocol(node: string, qualification: Qualification): boolean {
   const { world, preferredProtocols } = qualification
   return world.unusable?.has(node) === true && !preferredProtocols.every((one) => canAnswer(node, one, qualification))
 }
 
-/** Returns why the node cannot use advertised interfaces for these protocols; '' if it reports no such interface. */
+/**
+ * Explains why a node cannot use the advertised interfaces for the given protocols. Returns '' if it reports no
+ * unusable interface.
+ */
 export function explainUnusable(
   node: string,
   protocols: readonly NeighborProtocol[],
@@ -166,7 +188,10 @@ export function explainUnusable(
   return describeUnusable(ads.flatMap((ad) => (ad.nodes.has(node) ? filterUnusable(unusable, ad, protocols) : [])))
 }
 
-/** What keeps `node` from answering, as the second half of a sentence about it; null: nothing. */
+/**
+ * Returns why a node is not eligible to announce a Service on Layer 2, as a phrase that follows the node's name ("has
+ * no live speaker"). Returns null if it is eligible.
+ */
 export function obstacleOn(node: string, qualification: Qualification): string | null {
   const { world, ads, serving, gate, protocols } = qualification
   const state = world.model.nodes.get(node)
@@ -190,7 +215,7 @@ export function obstacleOn(node: string, qualification: Qualification): string |
   return null
 }
 
-/** Whether a node is skipped because of its health. It never is if no other node is known to be better. */
+/** Reports whether a node fails a Service's health check. It is always false if no other node is known to pass. */
 export function failsGate(node: string, gate: Gate, { failing }: World): boolean {
   return failing?.get(gateKey(gate))?.has(node) ?? false
 }
@@ -199,7 +224,10 @@ function wordsOf({ port, path }: Gate): string {
   return `on port ${port}${path === '/' ? '' : ` (${path})`}`
 }
 
-/** A node counts as able to answer unless it is known to have no advertised interface that is usable and has a carrier. */
+/**
+ * Reports whether a node can answer a protocol. It is assumed to unless it is known to have no advertised interface
+ * that is usable and has carrier.
+ */
 function canAnswer(node: string, protocol: NeighborProtocol, { world, ads }: Qualification): boolean {
   const known = world.interfaces.get(node)
   const unusable = world.unusable?.get(node)?.filter((one) => one.protocol === protocol)
@@ -211,7 +239,7 @@ function canAnswer(node: string, protocol: NeighborProtocol, { world, ads }: Qua
   return ads.some(({ nodes, interfaces }) => nodes.has(node) && (interfaces.length === 0 || interfaces.some(isUsable)))
 }
 
-/** The interfaces that the advertisements name for `node`, and that have no carrier there. */
+/** Returns the interfaces that the advertisements name for a node and that have no carrier on that node. */
 export function unpluggedOn(node: string, { world, ads }: Pick<Qualification, 'world' | 'ads'>): readonly string[] {
   const named = new Set(ads.flatMap(({ nodes, interfaces }) => (nodes.has(node) ? interfaces : [])))
   return [...named].filter((name) => isUnplugged(node, name, world))

@@ -1,20 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The health gate of a Service: a port that each node probes on itself before it announces. */
+/**
+ * Implements the per-node health check of a Service: an HTTP port that each node probes on itself before it announces.
+ */
 import { formatIp, parseIp } from '../lib/ip.ts'
 import { annotation, hasAnnotation } from '../model/annotations.ts'
 import type { AnnouncedService } from '../model/service.ts'
 
-/** Probed as `GET http://<address of the node>:<port><path>`. */
+/** HTTP health check that a node runs against itself, as `GET http://<node address>:<port><path>`. */
 export type Gate = Readonly<{ port: number; path: '/' | '/healthz' }>
 
-/** A gate as text, for maps: `8080/`, `32100/healthz`. */
+/** String form of a node health check for use as a map key, such as `8080/` or `32100/healthz`. */
 export type GateKey = `${number}${Gate['path']}`
 
 type Gated = Pick<AnnouncedService, 'annotations' | 'healthCheckNodePort'>
 
 /**
- * The health gate that the annotation healthCheckNodePort asks for; null: there is none, or its value is no port. If
- * the port is that of spec.healthCheckNodePort, kube-proxy answers, under /healthz.
+ * Returns the health check that a Service's healthCheckNodePort annotation requests, or null if the annotation is
+ * missing or not a valid port. If the port equals spec.healthCheckNodePort, kube-proxy serves it under /healthz.
  */
 export function gateOf(service: Gated): Gate | null {
   const value = annotation(service, 'healthCheckNodePort')
@@ -24,31 +26,35 @@ export function gateOf(service: Gated): Gate | null {
   return { port, path: port === service.healthCheckNodePort ? '/healthz' : '/' }
 }
 
-/** Equal gates have equal keys. */
+/** Formats a node health check as a map key. Equal health checks have equal keys. */
 export function gateKey({ port, path }: Gate): GateKey {
   return `${port}${path}`
 }
 
-/** The gate with this key. */
+/** Parses a health check key, such as `8080/`, into its port and path. */
 export function gateOfKey(key: GateKey): Gate {
   return { port: Number.parseInt(key, 10), path: key.endsWith('/healthz') ? '/healthz' : '/' }
 }
 
 /**
- * The addresses whose Services ask for different gates, or some for none. On Layer 2 no gate counts for such an address,
- * since each gate could choose another node. As in the election, only the first address of a Service counts.
+ * Tracks the shared addresses whose Services request different health checks, or where only some request one. Layer 2
+ * ignores health checks for these addresses, because each check could elect a different node. As in the election, only
+ * a Service's first address is considered.
  */
 export class MixedGates {
-  /** By address, then by gate ('': none): the Services that may share the address. */
+  /** The Services that may share an address, by address and then by health check key ('' for none). */
   readonly #users = new Map<string, Map<string, Set<string>>>()
   readonly #joined = new Map<string, Readonly<{ ip: string; gate: string }>>()
 
-  /** `ip` is canonical text. */
+  /** Reports whether the Services that share `ip` (in canonical form) have different health checks. */
   has(ip: string): boolean {
     return (this.#users.get(ip)?.size ?? 0) > 1
   }
 
-  /** Takes the Service `key`; undefined: it is gone. Returns the Services whose gate has begun or ceased to count. */
+  /**
+   * Updates the Service `key`, or removes it if `service` is undefined. Returns the Services whose health check starts
+   * or stops being ignored as a result.
+   */
   set(key: string, service: AnnouncedService | undefined): readonly string[] {
     const first = service && hasAnnotation(service, 'allow-shared-ip') && parseIp(service.ingress[0]?.ip ?? '')
     const gate = first && gateOf(service)

@@ -1,21 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What an answer about one Service rests on. In a large ring that is a few nodes: a speaker stays silent as long as one
- * certain node comes before it, whatever the others do. A speaker asks again only if a change of the ring touches a ground.
- * A change of its own node, of the configuration or of the rules of the election touches all answers.
+ * Tracks the nodes on which a Service's plan depends, so that a membership change replans only the affected Services.
+ * In a large cluster a plan depends on few nodes: a speaker does not announce as long as one particular node outranks
+ * it, whatever the others do. A change of the local node, the configuration or the election rules invalidates all
+ * plans.
  */
 import { crc32 } from 'node:zlib'
 import type { GroundTest, World } from './world.ts'
 
-/** The answer may change with any node. */
+/** Dependency of a plan that a change of any node may invalidate. */
 export const ALL_NODES: GroundTest = () => true
 
-/** Up to this number of speakers the whole election costs as little as a short cut, and names the owner. */
+/** Up to this number of speakers, the full election is as cheap as the shortcut, and it also identifies the owner. */
 export const FEW_SPEAKERS = 16
 
 /**
- * Whether grounds tell all that a change of the ring does. They do not while a node is drained
- * beside speakers that do not know of it: there, a third node decides which of two others comes first.
+ * Reports whether plan dependencies capture every effect of a membership change. They do not in small clusters, nor
+ * while a node is drained and some speakers do not support draining, because a third node then decides which of two
+ * others ranks first.
  */
 export function hasGrounds({ speakers, drained, unaware }: World): boolean {
   return speakers.size > FEW_SPEAKERS && !(drained?.size && unaware?.size)
@@ -24,8 +26,8 @@ export function hasGrounds({ speakers, drained, unaware }: World): boolean {
 const listed = new WeakMap<ReadonlySet<string>, readonly string[]>()
 
 /**
- * Up to `count` nodes that are wanted. Each `seed`, such as an address, begins the search at another node: each node is
- * then found for few Services, and its death concerns only these.
+ * Returns up to `count` nodes that match a predicate. The search starts at a position derived from `seed`, such as an
+ * address, so that each node is found for few Services and its failure affects only those.
  */
 export function findAround(
   nodes: ReadonlySet<string>,

@@ -15,49 +15,71 @@ const NO_IPV6: UnusableInterface = { ...ETH0, protocol: 'ndp', reason: 'noLinkLo
 type Case = Readonly<{
   name: string
   unusable: UnusableInterface
-  /** The nodes that report it; node-b by default. */
+  /** The nodes that report the unusable interface; node-b by default. */
   on?: readonly string[]
   interfaces?: readonly string[]
   ips?: readonly string[]
   isShared?: boolean
   hasLegacySpeaker?: boolean
   owner: string | null
-  /** Why node-b does not announce. */
+  /** Expected reason why node-b does not announce. */
   message?: RegExp
 }>
 
 const CASES: readonly Case[] = [
-  { name: 'a bridge port', unusable: PORT, owner: 'node-a', message: /node-b .*eth0 is a port of br0; name br0/ },
-  { name: 'a port beside a usable interface', unusable: PORT, interfaces: ['eth0', 'br0'], owner: 'node-b' },
-  { name: 'a port that the advertisement does not name', unusable: PORT, interfaces: [], owner: 'node-b' },
-  { name: 'no usable interface at all', unusable: { ...PORT, isNodeWide: true }, interfaces: [], owner: 'node-a' },
-  { name: 'a port on all nodes', unusable: PORT, on: NODES, owner: null, message: /on node-b, eth0 is a port of br0/ },
-  { name: 'no IPv6, and an IPv4 Service', unusable: NO_IPV6, owner: 'node-b' },
-  { name: 'no IPv6 anywhere, and an IPv6 Service', unusable: NO_IPV6, on: NODES, ips: ['2001:db8::1'], owner: null },
   {
-    name: 'no IPv6, and a dual-stack Service',
+    name: "node-b's advertised interface is a bridge port",
+    unusable: PORT,
+    owner: 'node-a',
+    message: /node-b .*eth0 is a port of br0; name br0/,
+  },
+  {
+    name: 'node-b has a bridge port and a usable advertised interface',
+    unusable: PORT,
+    interfaces: ['eth0', 'br0'],
+    owner: 'node-b',
+  },
+  { name: "node-b's bridge port is not named by the advertisement", unusable: PORT, interfaces: [], owner: 'node-b' },
+  { name: 'node-b has no usable interface', unusable: { ...PORT, isNodeWide: true }, interfaces: [], owner: 'node-a' },
+  {
+    name: 'the advertised interface is a bridge port on all nodes',
+    unusable: PORT,
+    on: NODES,
+    owner: null,
+    message: /on node-b, eth0 is a port of br0/,
+  },
+  { name: 'node-b has no IPv6 and the Service is IPv4', unusable: NO_IPV6, owner: 'node-b' },
+  { name: 'no node has IPv6 and the Service is IPv6', unusable: NO_IPV6, on: NODES, ips: ['2001:db8::1'], owner: null },
+  {
+    name: 'node-b has no IPv6 and the Service is dual-stack',
     unusable: NO_IPV6,
     ips: DUAL_STACK,
     owner: 'node-a',
     message: /link-local/,
   },
   {
-    name: 'no IPv6 anywhere, and a dual-stack Service',
+    name: 'no node has IPv6 and the Service is dual-stack',
     unusable: NO_IPV6,
     on: NODES,
     ips: DUAL_STACK,
     owner: 'node-b',
   },
   {
-    name: 'no IPv6, and an address that a dual-stack Service may share',
+    name: 'node-b has no IPv6 and a dual-stack Service may share the address',
     unusable: NO_IPV6,
     isShared: true,
     owner: 'node-a',
   },
-  { name: 'no IPv6 beside MetalLB', unusable: NO_IPV6, ips: DUAL_STACK, hasLegacySpeaker: true, owner: 'node-b' },
+  {
+    name: 'node-b has no IPv6 and an upstream MetalLB speaker is present',
+    unusable: NO_IPV6,
+    ips: DUAL_STACK,
+    hasLegacySpeaker: true,
+    owner: 'node-b',
+  },
 ]
 for (const { name, unusable, on = ['node-b'], interfaces = ['eth0'], ips = ['10.0.0.1'], ...rest } of CASES) {
-  test(`electL2 with ${name} elects ${rest.owner ?? 'no node'}`, () => {
+  test(`electL2 elects ${rest.owner ?? 'no node'} if ${name}`, () => {
     const cluster = world(
       { nodes: NODES.map((each) => node(each)), l2: [l2Ad(NODES, { interfaces })] },
       { unusable: new Map(on.map((each) => [each, [unusable]])), hasLegacySpeaker: rest.hasLegacySpeaker ?? false },

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Decides whether a node has an interface on which it can answer for an L2Advertisement, from what its speaker reports. */
+/** Determines from a speaker's reported interfaces whether its node can answer ARP/NDP for an L2Advertisement. */
 import type { NeighborProtocol } from '../lib/neighbors.ts'
 import type { UnusableInterface } from '../lib/unusable-interface.ts'
 import type { L2Advertisement } from '../model/advertisement.ts'
 import type { Pool } from '../model/pool.ts'
 
-/** Returns the protocols that the addresses of the pool need: ARP for IPv4, and NDP for IPv6. */
+/** Returns the neighbor protocols that a pool's addresses need: ARP for IPv4, and NDP for IPv6. */
 export function listProtocols({ blocks }: Pool): readonly NeighborProtocol[] {
   return [...new Set(blocks.map(({ range }) => (range.family === 'ipv4' ? 'arp' : 'ndp')))].toSorted()
 }
 
-/** Returns those of a node's unusable interfaces that the advertisement would use for one of the protocols. */
+/** Returns those of a node's unusable interfaces that an L2Advertisement would use for one of the given protocols. */
 export function filterUnusable(
   unusable: readonly UnusableInterface[],
   { interfaces }: Pick<L2Advertisement, 'interfaces'>,

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Layer 2: at most one node answers ARP and NDP for the addresses of a Service. This decides whether a node does. */
+/**
+ * Plans the Layer 2 announcements of one node for one Service. At most one node answers ARP and NDP for a Service's
+ * addresses.
+ */
 import type { Claim } from '../l2/claims.ts'
 import type { L2Advertisement } from '../model/advertisement.ts'
 import { hasAnnotation } from '../model/annotations.ts'
@@ -26,10 +29,13 @@ import { ALL_NODES, FEW_SPEAKERS } from './grounds.ts'
 import { type Silence, type SilenceReason, silence } from './silence.ts'
 import type { Ground, GroundTest, Site, World } from './world.ts'
 
-/** `ahead`: the node that answers instead, if that is the reason; in a large ring any node that comes before this one. */
+/**
+ * A node's Layer 2 claims for a Service, or the reason why it announces none. If it lost the election, `outrankedBy` is
+ * the owner, or in a large cluster any higher-ranked node.
+ */
 export type L2Plan = Readonly<{ announce: true; claims: readonly Claim[] }> | (Silence & Readonly<{ ahead?: string }>)
 
-/** What `node` announces for this Service on Layer 2, or why it announces nothing. */
+/** Returns the addresses that a node announces for a Service on Layer 2, or the reason why it announces none. */
 export function planL2(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): L2Plan {
   const { world, node, restsOn } = site
   const contest = openContest(service, endpoints, world)
@@ -51,27 +57,38 @@ export function planL2(service: AnnouncedService, endpoints: readonly Endpoint[]
   return { announce: true, claims: contest.ips.map((ip) => ({ ip, interfaces })) }
 }
 
-/** `order`: all nodes that could answer; `owner`: its first. Both are empty if an earlier rule excludes all nodes. */
+/**
+ * Result of a Layer 2 election. `order` ranks all candidates, and `owner` is the first. They are empty and null if an
+ * earlier rule excludes all nodes.
+ */
 export type Election = Readonly<{ owner: string | null; order: readonly string[] }>
 
-/** Which node answers for this Service, and which ones would follow. `planL2` announces on the owner only. */
+/**
+ * Runs the Layer 2 election for a Service and returns the owner and the failover order. `planL2` announces only on the
+ * owner.
+ */
 export function electL2(service: AnnouncedService, endpoints: readonly Endpoint[], world: World): Election {
   const contest = openContest(service, endpoints, world)
   const order = contest.ok ? rankingOf(ballotOf(contest)) : []
   return { owner: order[0] ?? null, order }
 }
 
-/** The decisions of all nodes for one Service on Layer 2: at most one announces, each other has its reason not to. */
+/**
+ * The Layer 2 decisions of all nodes for one Service: at most one announces, and every other node has a skip reason.
+ */
 export type L2Survey = Readonly<{
   announcer: Readonly<{ node: string; claims: readonly Claim[] }> | null
-  /** The node that would answer if any node had the interfaces that the advertisements name. */
+  /** The node that would announce if any node had the interfaces that the advertisements name. */
   heir: string | null
   reasonOf(node: string): SilenceReason
-  /** What `announcer` rests on. */
+  /** Returns the nodes and predicates on which `announcer` depends. */
   grounds(): readonly Ground[]
 }>
 
-/** `planL2` for all nodes at once, without messages: the election is held once and not once for each node. */
+/**
+ * Computes the `planL2` decision for all nodes at once, without messages. The election runs once instead of once per
+ * node.
+ */
 export function surveyL2(service: AnnouncedService, endpoints: readonly Endpoint[], world: World): L2Survey {
   const contest = openContest(service, endpoints, world)
   if (!contest.ok) return { announcer: null, heir: null, reasonOf: () => contest.silence.reason, grounds: () => [] }
@@ -90,11 +107,11 @@ export function surveyL2(service: AnnouncedService, endpoints: readonly Endpoint
   }
 }
 
-/** A Service that can be announced. Only the choice of the node is open. */
+/** State of the Layer 2 election for a Service that can be announced, so that only the node remains to be chosen. */
 type Contest = Qualification & Entry & Readonly<{ ok: true; ips: readonly string[]; ip: string; pool: string }>
 type Entry = Readonly<{ service: AnnouncedService; endpoints: readonly Endpoint[] }>
 
-/** The part of the decision that is the same on every node. */
+/** Evaluates the part of the Layer 2 decision that is the same on every node. */
 function openContest(service: AnnouncedService, endpoints: readonly Endpoint[], world: World): Contest | Silenced {
   const holding = holdingOf(service, world.model)
   if (!holding.ok) return holding
@@ -122,14 +139,20 @@ function openContest(service: AnnouncedService, endpoints: readonly Endpoint[], 
   }
 }
 
-/** What the result of a whole election rests on. Whether a waiting node may answer depends on all other nodes. */
+/**
+ * Returns the dependencies of a full election's result. With failback enabled, whether a node in hold-down may announce
+ * depends on all other nodes.
+ */
 function groundsOf(owner: string | null, { service, endpoints, ads, serving, world }: Contest): readonly Ground[] {
   if (ads.length === 0) return []
   if (owner !== null && serving && serving.size <= FEW_SPEAKERS) return [...serving]
   return owner === null || world.seniority ? [ALL_NODES] : [owner, winsAgainst(owner, { service, endpoints })]
 }
 
-/** Holds the election between the owner and the node that has changed. */
+/**
+ * Returns a predicate that reruns the election between the owner and a changed node, and reports whether the owner
+ * loses.
+ */
 function winsAgainst(owner: string, { service, endpoints }: Entry): GroundTest {
   return (node, world) => {
     if (!world.speakers.has(node)) return false
@@ -149,8 +172,8 @@ function ballotOf(contest: Contest): Ballot {
 }
 
 /**
- * The node that would answer if it had the interfaces that the advertisements name; null: there is another obstacle. It
- * is the one that reports that no node has them.
+ * Returns the node that would announce if it had the interfaces that the advertisements name, or null if something else
+ * prevents it. That node reports that no node has the interfaces.
  */
 function heirOf(contest: Contest): string | null {
   return winnerOf(
@@ -161,7 +184,7 @@ function heirOf(contest: Contest): string | null {
   )
 }
 
-/** One advertisement without `interfaces` allows all of them. */
+/** Returns the sorted union of the advertisements' interfaces, or 'all' if any advertisement has no `interfaces`. */
 function interfacesOf(ads: readonly L2Advertisement[]): Claim['interfaces'] {
   if (ads.some(({ interfaces }) => interfaces.length === 0)) return 'all'
   return [...new Set(ads.flatMap(({ interfaces }) => interfaces))].toSorted()
@@ -199,13 +222,13 @@ function nobodyCan(contest: Contest): string {
   return `no node can answer for ${contest.ip}: ${list(obstacles)}`
 }
 
-/** The plan of `node` if the node `ahead` comes before it. */
+/** Builds the `notOwner` plan for a node that another node outranks. */
 function behind(ahead: string, fact: string, { node, contest }: Readonly<{ node: string; contest: Contest }>): L2Plan {
   const obstacle = obstacleOn(node, contest) ?? drawbackOf(node, ahead, contest)
   return { ...silence('notOwner', obstacle === null ? fact : `${fact}; ${node} ${obstacle}`), ahead }
 }
 
-/** Why `node`, which could answer, is a later choice than `owner`; null: only by the order of the election. */
+/** Explains why an eligible node ranks below `owner`. Returns null if only the election order decides. */
 function drawbackOf(node: string, owner: string, contest: Contest): string | null {
   const { world, isInNetwork, terminating, preferredProtocols } = contest
   if (isInNetwork?.(owner) && !isInNetwork(node)) return 'has no address in that network on an interface with a carrier'

@@ -44,9 +44,9 @@ const listNetworks = (cidr: string) => [parseCidr(cidr) ?? assert.fail(cidr)]
 /** `answersOn` is null if the node announces nothing. */
 const L2_CASES: readonly (Setup & Readonly<{ answersOn: readonly string[] | 'all' | null }>)[] = [
   { title: 'keeps an address on the intact links', answersOn: ['eth1', 'eth2'] },
-  { title: 'keeps only the named links that are intact', interfaces: ['eth0', 'eth1'], answersOn: ['eth1'] },
-  { title: 'withdraws if no link is intact', outage: { intactLinks: [] }, answersOn: null },
-  { title: 'withdraws if only the lost link is named', interfaces: ['eth0'], answersOn: null },
+  { title: 'keeps only the advertised links that are intact', interfaces: ['eth0', 'eth1'], answersOn: ['eth1'] },
+  { title: 'withdraws an address if no link is intact', outage: { intactLinks: [] }, answersOn: null },
+  { title: 'withdraws an address that is advertised only on the lost link', interfaces: ['eth0'], answersOn: null },
   {
     title: 'withdraws an IPv4 address of the lost network',
     outage: { lostNetworks: listNetworks('10.0.0.0/24') },
@@ -58,9 +58,9 @@ const L2_CASES: readonly (Setup & Readonly<{ answersOn: readonly string[] | 'all
     outage: { lostNetworks: listNetworks('2001:db8::/64') },
     answersOn: null,
   },
-  { title: 'yields to peers that announce', outage: { peers: 'announcing' }, answersOn: null },
+  { title: 'yields to peers that have taken over', outage: { peers: 'announcing' }, answersOn: null },
   {
-    title: 'keeps what no peer can announce',
+    title: 'keeps an address that no peer can announce',
     outage: { peers: 'announcing' },
     isLocal: true,
     answersOn: ['eth1', 'eth2'],
@@ -74,7 +74,12 @@ const L2_CASES: readonly (Setup & Readonly<{ answersOn: readonly string[] | 'all
     nodes: LOST_PEER,
     answersOn: 'all',
   },
-  { title: 'does not limit the only Node', outage: { intactLinks: [] }, nodes: [node('a')], answersOn: 'all' },
+  {
+    title: 'does not restrict a single-node cluster',
+    outage: { intactLinks: [] },
+    nodes: [node('a')],
+    answersOn: 'all',
+  },
 ]
 for (const setup of L2_CASES) {
   test(`planL2DuringOutage ${setup.title}`, () => {
@@ -96,7 +101,12 @@ const BGP_CASES: readonly (Setup & Readonly<{ announces: boolean }>)[] = [
     nodes: LOST_PEER,
     announces: true,
   },
-  { title: 'does not limit the only Node', outage: { withholdsRoutes: true }, nodes: [node('a')], announces: true },
+  {
+    title: 'does not restrict a single-node cluster',
+    outage: { withholdsRoutes: true },
+    nodes: [node('a')],
+    announces: true,
+  },
 ]
 for (const setup of BGP_CASES) {
   test(`planBgpDuringOutage ${setup.title}`, () => {

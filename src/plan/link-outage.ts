@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Limits what a node announces while the link of its memberlist is down, and until it has rejoined. Its peers cannot
- * hear of these limits and need not: they have marked the node dead, or have lost their own links as well.
+ * Restricts what a node announces from the moment its memberlist link goes down until it has rejoined. The restrictions
+ * cannot be gossiped and need not be: the peers have either marked the node dead or lost their links as well.
  */
 import { parseIp } from '../lib/ip.ts'
 import { contains } from '../lib/prefix.ts'
@@ -13,8 +13,9 @@ import { silence } from './silence.ts'
 import type { LinkOutage, Site, World } from './world.ts'
 
 /**
- * Returns the world with this node's drain and failback state as its peers last heard them. While all nodes keep their addresses,
- * acting on a change that the peers cannot hear of would leave an address with no owner, or with two.
+ * Returns the cluster state with this node's drain and failback state reset to what it last published. While all nodes
+ * keep their addresses, acting on a change that the peers cannot receive would leave an address with no owner or with
+ * two (split brain).
  */
 function restorePublishedState(world: World): World {
   const { peers, published } = world.linkOutage ?? {}
@@ -27,7 +28,7 @@ function restorePublishedState(world: World): World {
   return { ...world, drained, seniority }
 }
 
-/** Returns the result of `planL2`, without the claims that `world.linkOutage` forbids. */
+/** Returns the result of `planL2` without the claims that an outage of the memberlist link forbids. */
 export function planL2DuringOutage(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): L2Plan {
   const { world, node } = site
   const plan = planL2(service, endpoints, { ...site, world: restorePublishedState(world) })
@@ -41,7 +42,7 @@ export function planL2DuringOutage(service: AnnouncedService, endpoints: readonl
   }
   const { intactLinks, restoredLinks = [] } = outage
   if (intactLinks === 'all') return plan
-  // No takeover can have been missed of an address that no other node can announce.
+  // The node cannot have missed a takeover of an address that no other node can announce.
   const usesRestored = restoredLinks.length > 0 && !canOthersAnnounce()
   const links = usesRestored ? [...intactLinks, ...restoredLinks] : intactLinks
   const claims = plan.claims.flatMap(({ ip, interfaces }) => {
@@ -52,7 +53,7 @@ export function planL2DuringOutage(service: AnnouncedService, endpoints: readonl
   return claims.length > 0 ? { announce: true, claims } : silence('notOwner', describeOutage(node, outage))
 }
 
-/** Returns the result of `planBgp`, without the routes that `world.linkOutage` forbids. */
+/** Returns the result of `planBgp` without the routes that an outage of the memberlist link forbids. */
 export function planBgpDuringOutage(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): BgpPlan {
   const { world, node } = site
   const outage = world.linkOutage
@@ -63,7 +64,7 @@ export function planBgpDuringOutage(service: AnnouncedService, endpoints: readon
   return plan.announce && outage.withholdsRoutes ? silence('noPeer', describeOutage(node, outage)) : plan
 }
 
-/** The other Nodes that may have a live speaker: all but those whose Ready condition is Unknown. */
+/** Returns the other Nodes that may have a live speaker: all except those whose Ready condition is Unknown. */
 function listOtherNodes({ world, node }: Site): ReadonlySet<string> {
   return new Set(world.model.nodes.values().flatMap(({ name, isLost }) => (name === node || isLost ? [] : [name])))
 }

@@ -1,21 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which nodes have an address in the network of a Service's address. Hosts ask by ARP and NDP in that network only. */
+/**
+ * Indexes the nodes by subnet, to find those that are on-link for a Service address. Hosts send ARP and NDP requests
+ * only within their subnet.
+ */
 import { type Family, type Ip, WIDTH } from '../lib/ip.ts'
 import type { Cidr } from '../lib/prefix.ts'
 
-/** By the number of host bits, and then by the bits of the network: the nodes that have an address there. */
+/** The nodes that have an address in each subnet, keyed by the number of host bits and then by the network bits. */
 type Table = Map<bigint, Map<bigint, Set<string>>>
 
+/** Index from IP subnet to the nodes that have an address in it. */
 export class NodeNetworks {
   #known = new Set<string>()
   readonly #tables: Readonly<Record<Family, Table>> = { ipv4: new Map(), ipv6: new Map() }
 
-  /** `networks`: those of each node. An absent node counts as having an address in every network. */
+  /** Creates the index from each node's subnets. A node without an entry is treated as being in every subnet. */
   constructor(networks: ReadonlyMap<string, readonly Cidr[]>) {
     for (const [node, own] of networks) this.set(node, own)
   }
 
-  /** Adds a node that is not known yet. */
+  /** Adds a node that is not in the index yet. */
   set(node: string, networks: readonly Cidr[]): void {
     this.#known.add(node)
     for (const { family, first, prefixBits } of networks) {
@@ -26,7 +30,7 @@ export class NodeNetworks {
     }
   }
 
-  /** Forgets a node. Costs a step for each network in use. */
+  /** Removes a node. The cost is linear in the number of subnets in the index. */
   delete(node: string): void {
     if (!this.#known.delete(node)) return
     for (const table of Object.values(this.#tables)) {
@@ -37,7 +41,7 @@ export class NodeNetworks {
     }
   }
 
-  /** One that later changes leave as it is. */
+  /** Returns a copy that later changes do not affect. */
   copy(): NodeNetworks {
     const copy = new NodeNetworks(new Map())
     copy.#known = new Set(this.#known)
@@ -48,7 +52,7 @@ export class NodeNetworks {
     return copy
   }
 
-  /** Whether the node has said that it is in exactly this network. */
+  /** Reports whether a node has published an address in exactly this subnet. */
   has(node: string, { family, first, prefixBits }: Cidr): boolean {
     const hostBits = BigInt(WIDTH[family] - prefixBits)
     return (
@@ -59,7 +63,10 @@ export class NodeNetworks {
     )
   }
 
-  /** Tells for any node whether one of its networks contains `ip`. Costs one look-up for each length of prefix in use. */
+  /**
+   * Returns a predicate that reports whether one of a node's subnets contains the address. It costs one lookup per
+   * prefix length in use.
+   */
   around({ family, bits }: Ip): (node: string) => boolean {
     const found: ReadonlySet<string>[] = []
     for (const [hostBits, ofSize] of this.#tables[family]) {

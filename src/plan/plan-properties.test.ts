@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Properties that must hold in every world, checked in random worlds. */
+/** Property-based tests of the planner's invariants, on randomly generated cluster states. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
@@ -109,7 +109,7 @@ const living = (given: World, ...names: string[]): World => ({ ...given, speaker
 const set = (names: ReadonlySet<string>) => new Set([...names].toReversed())
 const map = <T>(entries: ReadonlyMap<string, T>) => new Map([...entries].toReversed())
 
-/** The same world, with everything that has no order reversed. */
+/** Returns an equivalent cluster state in which every unordered collection is reversed. */
 function turned(given: World): World {
   const { model } = given
   const l2 = map(model.l2ByPool)
@@ -135,7 +135,7 @@ function turned(given: World): World {
   }
 }
 
-test('a plan is a function of its inputs: neither the order of sets, maps and endpoints nor former plans matter', () => {
+test('planL2 and planBgp are deterministic: the order of sets, maps and endpoints and earlier calls do not matter', () => {
   fc.assert(
     fc.property(services, endpointLists, worlds, (asked, endpoints, given) => {
       const before = everything(asked, endpoints, given)
@@ -145,7 +145,7 @@ test('a plan is a function of its inputs: neither the order of sets, maps and en
   )
 })
 
-test('for every set of live nodes exactly one eligible node answers, or none if none is eligible', () => {
+test('planL2 announces on exactly one eligible node for any set of live nodes, or on none if none is eligible', () => {
   fc.assert(
     fc.property(services, endpointLists, worlds, (asked, endpoints, given) => {
       const eligible = [...given.speakers].filter(
@@ -161,7 +161,7 @@ test('for every set of live nodes exactly one eligible node answers, or none if 
   )
 })
 
-test('a survey of Layer 2 says of every node what the plan of that node says', () => {
+test('planL2ForAllNodes agrees with planL2 for every node', () => {
   fc.assert(
     fc.property(services, endpointLists, worlds, (asked, endpoints, given) => {
       const { announcer, reasonOf } = surveyL2(asked, endpoints, given)
@@ -175,7 +175,7 @@ test('a survey of Layer 2 says of every node what the plan of that node says', (
   )
 })
 
-test('nodes that are alike have one BGP plan, but for endpoints on them', () => {
+test('groupEquivalentBgpNodes groups nodes that have the same BGP plan, apart from local endpoints', () => {
   fc.assert(
     fc.property(services, endpointLists, worlds, (asked, endpoints, given) => {
       const said = (name: string) => {
@@ -194,7 +194,7 @@ test('nodes that are alike have one BGP plan, but for endpoints on them', () => 
   )
 })
 
-test('draining never takes the last announcer away, and speakers that do not know of it have nothing to do', () => {
+test('draining never removes the last announcer and never moves an address to a speaker without drain support', () => {
   fc.assert(
     fc.property(services, endpointLists, worlds, (asked, endpoints, given) => {
       const { drained = new Set(), unaware = new Set() } = given
@@ -215,7 +215,7 @@ test('draining never takes the last announcer away, and speakers that do not kno
   )
 })
 
-test('a node that did not win leaves without effect; when the winner leaves, the next in order takes over', () => {
+test('electL2 keeps the owner when another node leaves, and elects the next node in order when the owner leaves', () => {
   fc.assert(
     fc.property(services, endpointLists, worlds, (asked, endpoints, drawn) => {
       const given = { ...drawn, unaware: new Set<string>() }
@@ -229,7 +229,7 @@ test('a node that did not win leaves without effect; when the winner leaves, the
   )
 })
 
-test('Services that share an address are answered by the same node when the same nodes may answer for them', () => {
+test('electL2 elects the same node for Services that share an address and have the same candidates', () => {
   fc.assert(
     fc.property(services, services, endpointLists, endpointLists, worlds, (one, two, its, others, given) => {
       const shared = { ...two, ingress: one.ingress, labels: one.labels }
@@ -241,7 +241,7 @@ test('Services that share an address are answered by the same node when the same
   )
 })
 
-test('a plan has at most one route for a peer and a prefix, and only for peers of this node', () => {
+test('planBgp returns at most one route per peer and prefix, and only for peers of the node', () => {
   fc.assert(
     fc.property(services, endpointLists, worlds, (asked, endpoints, given) => {
       for (const name of NODES) {
@@ -256,11 +256,12 @@ test('a plan has at most one route for a peer and a prefix, and only for peers o
   )
 })
 
-test('several advertisements say together what uniting the routes of each alone says', () => {
+test('planBgp for several advertisements equals the merged routes of each advertisement alone', () => {
   fc.assert(
     fc.property(services, endpointLists, worlds, (asked, endpoints, drawn) => {
       const given = { ...drawn, drained: new Set<string>() }
-      fc.pre(!given.model.nodes.get('n1')?.leaving) // a node that leaves looks at what others announce
+      // The plan of a leaving node depends on what the other nodes announce.
+      fc.pre(!given.model.nodes.get('n1')?.leaving)
       const routesBy = (ads: readonly BgpAdvertisement[]) => {
         const model = { ...given.model, bgpByPool: new Map([['a', ads]]) }
         const plan = planBgp(asked, endpoints, { world: { ...given, model }, node: 'n1' })

@@ -21,7 +21,7 @@ type Case = Readonly<{
   own?: Partial<Service>
 }>
 
-/** Nodes that announce the Service, and those of them that report it. */
+/** Returns the nodes that announce the Service, and those of them that report its status. */
 function answersOf(asked: Service, { sketch = {}, fields = {}, endpoints = [ready('n1')], own = {} }: Case) {
   const whole = { nodes: NAMES.map((name) => node(name)), bgp: [bgpAd(NAMES)], peers: [peer('tor', NAMES)], ...sketch }
   const there = world(whole, fields)
@@ -39,11 +39,11 @@ const without = (...gone: readonly string[]) => ({ speakers: new Set(NAMES).diff
 const OURS = parseIp('192.168.1.10') ?? assert.fail()
 const addressed = NAMES.map((name) => node(name, name === 'n3' ? { addresses: [OURS] } : {}))
 const CASES: [string, Case][] = [
-  ['all nodes announce it', {}],
+  ['all nodes announce', {}],
   ['few nodes have a peer', { sketch: { peers: [peer('tor', FEW)] } }],
   ['few nodes have an advertisement', { sketch: { bgp: [bgpAd(FEW)] } }],
   [
-    'few nodes have an endpoint, and the policy is Local',
+    'few nodes have an endpoint under policy Local',
     { own: { externalTrafficPolicy: 'Local' }, endpoints: FEW.map(ready) },
   ],
   ['few nodes have a speaker', { fields: { speakers: new Set(FEW) } }],
@@ -53,7 +53,7 @@ const CASES: [string, Case][] = [
   ],
 ]
 for (const [name, given] of CASES) {
-  test(`${name}: one of those that announce reports each Service, and each reports some`, () => {
+  test(`isBgpStatusReporter picks one announcing node per Service and spreads the Services when ${name}`, () => {
     const answers = SERVICES.map((asked) => answersOf(asked, given))
     assert.ok(answers.every(({ reporting }) => reporting.length === 1))
     const few = new Set(answers.flatMap(({ reporting }) => reporting))
@@ -61,12 +61,12 @@ for (const [name, given] of CASES) {
   })
 }
 
-test('a peer that only one node can reach is reported by that node', () => {
+test("isBgpStatusReporter picks the only node that has the peer's sourceAddress", () => {
   const sketch = { nodes: addressed, peers: [peer('tor', NAMES, { sourceAddress: OURS })] }
   for (const asked of SERVICES) assert.ok(answersOf(asked, { sketch }).reporting.includes('n3'))
 })
 
-test('a node goes away: only the Services that it reported have another reporter', () => {
+test('isBgpStatusReporter reassigns only the Services of a node that leaves', () => {
   for (const asked of SERVICES) {
     const [before] = answersOf(asked, {}).reporting
     const [after] = answersOf(asked, { fields: without('n7') }).reporting
@@ -74,24 +74,34 @@ test('a node goes away: only the Services that it reported have another reporter
   }
 })
 
-/** Name, the cluster as n1 sees it, and the other node that certainly sends the routes of default/web. */
+/** Case name, the cluster as n1 sees it, and the other node that definitely announces default/web. */
 const SENDERS: [string, Sketch, Partial<World>, string | null][] = [
-  ['has a session', {}, { unheard: new Set(['n1']) }, 'n2'],
-  ['has a session, and the next one has none', {}, { unheard: new Set(['n1', 'n2']) }, 'n3'],
-  ['has none either', {}, { unheard: new Set(['n1', 'n2', 'n3']) }, null],
-  ['cannot say whether it has one', {}, { unheard: new Set(['n1']), unaware: new Set(['n2', 'n3']) }, null],
-  ['has ended its sessions', {}, { unheard: new Set(['n1']), drained: new Set(['n2']) }, 'n3'],
-  ['does not announce it', { bgp: [bgpAd(['n1', 'n3'])] }, { unheard: new Set(['n1']) }, 'n3'],
+  ['returns a node that has a BGP session', {}, { unheard: new Set(['n1']) }, 'n2'],
+  ['skips a node without a BGP session', {}, { unheard: new Set(['n1', 'n2']) }, 'n3'],
+  ['returns null if no node has a BGP session', {}, { unheard: new Set(['n1', 'n2', 'n3']) }, null],
   [
-    'may have a session with another peer only',
+    'ignores legacy speakers, whose session state is unknown',
+    {},
+    { unheard: new Set(['n1']), unaware: new Set(['n2', 'n3']) },
+    null,
+  ],
+  ['skips a drained node', {}, { unheard: new Set(['n1']), drained: new Set(['n2']) }, 'n3'],
+  [
+    'skips a node that does not announce the Service',
+    { bgp: [bgpAd(['n1', 'n3'])] },
+    { unheard: new Set(['n1']) },
+    'n3',
+  ],
+  [
+    'skips a node whose only session may be with another peer',
     { bgp: [bgpAd(THREE, { peers: new Set(['tor']) })], peers: [peer('tor', THREE), peer('spine', ['n1', 'n2'])] },
     { unheard: new Set(['n1']) },
     'n3',
   ],
-  ['is not known, without a member list', {}, {}, null],
+  ['returns null without a memberlist', {}, {}, null],
 ]
 for (const [name, sketch, fields, expected] of SENDERS) {
-  test(`no router hears the reporter, and the other node ${name}`, () => {
+  test(`findOtherBgpAnnouncer ${name}`, () => {
     const whole = {
       nodes: THREE.map((each) => node(each)),
       bgp: [bgpAd(THREE)],

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Which node reports that a Service is announced by BGP, in clusters where not all of them do. Every speaker computes
- * it alone. When that node goes away, another one takes its place, and all other Services keep theirs.
+ * Elects the node that reports a Service's BGP status, in clusters where not every announcing node does. Each speaker
+ * computes it independently by rendezvous hashing, so when that node leaves, only the Services that it reported get a
+ * new reporter.
  */
 import { hash } from 'node:crypto'
 import type { Endpoint } from '../model/endpoint.ts'
@@ -11,12 +12,12 @@ import { findAround } from './grounds.ts'
 import type { Site, World } from './world.ts'
 
 /**
- * Whether `node`, which announces the Service, reports it: no other node that announces it has a lower SHA-256 of
- * `<node>#<namespace>/<name>`.
+ * Reports whether a node that announces a Service over BGP is also its status reporter, which is the announcing node
+ * with the lowest SHA-256 of `<node>#<namespace>/<name>`.
  */
 export function reportsBgp(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): boolean {
   const { world, node, restsOn } = site
-  const settled = { ...world, draining: false } // another node is not the one that leaves
+  const settled = { ...world, draining: false } // `draining` applies only to the local node.
   const isBefore = reportsBefore(node, service.key)
   const reports = (other: string) =>
     isBefore(other) && peersTold(service, endpoints, { world: settled, node: other, restsOn }) !== 'none'
@@ -32,8 +33,8 @@ function reportsBefore(node: string, key: string): (other: string) => boolean {
 }
 
 /**
- * Another node that certainly sends the routes of the Service to a router; null if none is known. Nodes only say whether
- * they have any session, so this is one that sends the routes to all its peers.
+ * Returns another node that definitely sends the Service's routes to a router, or null if none is known. Nodes publish
+ * only whether they have any session, so the node must announce to all of its peers.
  */
 export function otherSender(
   service: AnnouncedService,
@@ -50,7 +51,7 @@ export function otherSender(
   return null
 }
 
-/** Live speakers that may announce it, found without a plan. */
+/** Returns the live speakers that may announce the Service, without computing their plans. */
 function candidatesOf(
   { externalTrafficPolicy }: AnnouncedService,
   endpoints: readonly Endpoint[],
@@ -62,7 +63,7 @@ function candidatesOf(
 
 type Share = 'none' | 'some' | 'all'
 
-/** To how many of the peers with which it can have a session the node announces the Service. */
+/** Returns whether a node announces the Service to none, some or all of the peers with which it can have a session. */
 function peersTold(service: AnnouncedService, endpoints: readonly Endpoint[], site: Site): Share {
   const { world, node } = site
   const plan = planBgp(service, endpoints, site)

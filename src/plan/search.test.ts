@@ -6,20 +6,20 @@ import { rankingOf } from './election.ts'
 import { planSearch, type ResetRisk } from './search.ts'
 import { NodeSegment } from './segment.ts'
 
-/** Nodes are numbered by their place in the election, which is also the order of their addresses here. */
+/** Nodes are numbered by their rank in the election, which in these tests is also the order of their addresses. */
 type Sketch = Readonly<{
   me: number
   nodes?: number
   owners?: readonly number[]
   drained?: readonly number[]
-  /** With these the policy is Local. */
+  /** Nodes with Pods. Setting this selects externalTrafficPolicy Local. */
   pods?: readonly number[]
-  /** Those of `pods` that are terminating. */
+  /** The subset of `pods` that is terminating. */
   terminating?: readonly number[]
   bare?: readonly number[]
   elsewhere?: readonly number[]
   routed?: true
-  /** The owners announced the address for another Service. */
+  /** Whether the owners announced the address for another Service. */
   moved?: true
 }>
 
@@ -65,42 +65,58 @@ function planAt({
 }
 
 const CASES: readonly (readonly [string, Sketch, readonly number[]])[] = [
-  ['a node that came back asks the nodes that would answer after it', { me: 0 }, [1, 1, 2]],
-  ['the heir asks the drained node', { me: 1, owners: [0], drained: [0] }, [0, 0, 2]],
-  ['the nodes that answered before come first', { me: 0, owners: [20, 9] }, [20, 20, 9]],
-  ['a node that is asked goes on with its own memory', { me: 20, owners: [20, 9, 7] }, [0, 9, 7]],
-  ['any other node is ready to ask the one that answers', { me: 25 }, [0, 0, 0]],
-  ['among a thousand nodes, only the first ones are', { me: 7, nodes: 1000 }, [0, 0, 0]],
-  ['and the others ask nobody', { me: 8, nodes: 1000 }, []],
-  ['Local: only nodes with Pods are asked', { me: 3, pods: [3, 11, 17], owners: [5] }, [11, 11, 17]],
+  ['forwards from a restarted owner to its successors in the election', { me: 0 }, [1, 1, 2]],
+  ['forwards from the successor to the drained former owner', { me: 1, owners: [0], drained: [0] }, [0, 0, 2]],
+  ['forwards to the previous owners first', { me: 0, owners: [20, 9] }, [20, 20, 9]],
+  ['lets a target continue with its local owner history', { me: 20, owners: [20, 9, 7] }, [0, 9, 7]],
+  ['forwards from any other node to the current owner', { me: 25 }, [0, 0, 0]],
+  ['forwards from a top-ranked node among 1,000 nodes', { me: 7, nodes: 1000 }, [0, 0, 0]],
+  ['does not forward from a lower-ranked node among 1,000 nodes', { me: 8, nodes: 1000 }, []],
+  ['forwards only to nodes with Pods under policy Local', { me: 3, pods: [3, 11, 17], owners: [5] }, [11, 11, 17]],
   [
-    'Local: the owner under the previous Service comes first',
+    'forwards first to the owner for the previous Service under policy Local',
     { me: 3, pods: [3, 11, 17], owners: [5], moved: true },
     [5, 5, 11],
   ],
-  ['Local: unless it lacks the rules', { me: 3, pods: [3, 11, 17], owners: [5], moved: true, bare: [5] }, [11, 11, 17]],
-  ['Local: a single Pod leaves nobody to ask', { me: 3, pods: [3] }, []],
   [
-    'Local: the node of a terminating Pod stays a target',
+    'skips the owner for the previous Service if it has no forwarding rules',
+    { me: 3, pods: [3, 11, 17], owners: [5], moved: true, bare: [5] },
+    [11, 11, 17],
+  ],
+  ['has no targets for a single Pod under policy Local', { me: 3, pods: [3] }, []],
+  [
+    'keeps the node of a terminating Pod as a target under policy Local',
     { me: 17, pods: [3, 17], terminating: [3], owners: [3] },
     [3, 3, 3],
   ],
-  ['a node without the program is asked last', { me: 0, owners: [1], bare: [1] }, [2, 2, 1]],
-  ['or at once, if there is no other', { me: 0, nodes: 2, bare: [1] }, [1, 1, 1]],
-  ['a node in another network is not asked', { me: 0, owners: [1], elsewhere: [1, 2] }, [3, 3, 4]],
-  ['BGP: four nodes form a ring', { me: 3, nodes: 4, routed: true }, [0, 0, 0]],
-  ['BGP: a node without the program ends the ring', { me: 3, nodes: 4, routed: true, bare: [0] }, [1, 1, 0]],
-  ['BGP, Local: the ring of the nodes with Pods', { me: 9, routed: true, pods: [2, 9, 20] }, [20, 20, 20]],
-  ['BGP: among many, the nodes beside this one', { me: 10, routed: true }, [9, 12, 7]],
+  ['uses a node without the forwarding agent as the last hop', { me: 0, owners: [1], bare: [1] }, [2, 2, 1]],
   [
-    'BGP, Local: a terminating Pod stays a target among many',
+    'uses a node without the forwarding agent as the first hop if there is no other',
+    { me: 0, nodes: 2, bare: [1] },
+    [1, 1, 1],
+  ],
+  ['does not forward to a node in another subnet', { me: 0, owners: [1], elsewhere: [1, 2] }, [3, 3, 4]],
+  ['forwards in a cycle among four BGP nodes', { me: 3, nodes: 4, routed: true }, [0, 0, 0]],
+  [
+    'ends the BGP cycle at a node without the forwarding agent',
+    { me: 3, nodes: 4, routed: true, bare: [0] },
+    [1, 1, 0],
+  ],
+  [
+    'forwards in a cycle among the BGP nodes with Pods under policy Local',
+    { me: 9, routed: true, pods: [2, 9, 20] },
+    [20, 20, 20],
+  ],
+  ['forwards to the adjacent nodes among many BGP nodes', { me: 10, routed: true }, [9, 12, 7]],
+  [
+    'keeps the node of a terminating Pod as a target among many BGP nodes',
     { me: 3, routed: true, pods: [1, 2, 3, 4, 5, 6, 7], terminating: [7] },
     [2, 5, 7],
   ],
-  ['BGP: and last a drained one', { me: 10, routed: true, drained: [9] }, [8, 12, 9]],
+  ['uses a drained BGP node as the last hop', { me: 10, routed: true, drained: [9] }, [8, 12, 9]],
 ]
 for (const [name, sketch, expected] of CASES) {
-  test(`whom to ask: ${name}`, () => assert.deepEqual(planAt(sketch).hops, expected))
+  test(`planConnectionForwarding ${name}`, () => assert.deepEqual(planAt(sketch).hops, expected))
 }
 
 /** Follows a packet that no node claims, and returns the node whose kube-proxy gets it. */
@@ -116,7 +132,7 @@ function findLastNode(sketch: Sketch): number {
 }
 
 for (const nodes of [1, 2, 3, 4, 5, 6, 30]) {
-  test(`planSearch returns an unclaimed packet to the node at which it arrived, among ${nodes} nodes`, () => {
+  test(`planConnectionForwarding returns an unclaimed packet to the ingress node among ${nodes} nodes`, () => {
     const all = Array.from({ length: nodes }, (_, at) => at)
     assert.equal(findLastNode({ me: 0, nodes }), 0)
     assert.equal(findLastNode({ me: 0, nodes, pods: all, owners: all.toReversed() }), 0)
@@ -130,15 +146,19 @@ for (const nodes of [1, 2, 3, 4, 5, 6, 30]) {
 
 const SIX_PODS = { me: 2, nodes: 6, pods: [0, 1, 2, 3, 4, 5], routed: true } as const
 const RISKS: readonly Readonly<{ title: string; sketch: Sketch; risk?: ResetRisk }>[] = [
-  { title: 'all targets have the rules', sketch: { me: 0, pods: [0, 1, 2] } },
-  { title: 'a target lacks the rules', sketch: { me: 0, pods: [0, 1, 2], bare: [2] }, risk: 'targetWithoutRules' },
-  { title: 'six nodes announce by BGP', sketch: SIX_PODS },
+  { title: 'all targets have the forwarding rules', sketch: { me: 0, pods: [0, 1, 2] } },
+  {
+    title: 'a target has no forwarding rules',
+    sketch: { me: 0, pods: [0, 1, 2], bare: [2] },
+    risk: 'targetWithoutRules',
+  },
+  { title: 'six nodes announce over BGP', sketch: SIX_PODS },
   { title: 'one of four nodes is drained', sketch: { ...SIX_PODS, pods: [0, 1, 2, 3], drained: [3] } },
   { title: 'one of six nodes is drained', sketch: { ...SIX_PODS, drained: [4] }, risk: 'tooManyNodes' },
-  { title: 'one of six Pods terminates', sketch: { ...SIX_PODS, terminating: [4] }, risk: 'tooManyNodes' },
+  { title: 'one of six Pods is terminating', sketch: { ...SIX_PODS, terminating: [4] }, risk: 'tooManyNodes' },
 ]
 for (const { title, sketch, risk } of RISKS) {
-  test(`planSearch reports a risk of resets where an unclaimed packet does not return: ${title}`, () => {
+  test(`planConnectionForwarding reports a reset risk only if an unclaimed packet does not return: ${title}`, () => {
     assert.deepEqual([planAt(sketch).resetRisk, findLastNode(sketch) === sketch.me], [risk, risk === undefined])
   })
 }

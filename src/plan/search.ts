@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Whom a node asks for a connection that it does not know (docs/guides/connections.md). Only the node at which a connection
- * began knows it. A packet is passed on three times at most, and each node chooses the next one by its own view.
- * If none of them has the connection, a fourth hop returns the packet to the node at which it arrived: that node may only have
- * lost its conntrack entry, and its Pod can then resume the connection.
+ * Plans connection forwarding: the nodes to which a node forwards a packet of a connection that it does not know
+ * (docs/guides/connections.md). Only the node on which a connection started knows it. A packet is forwarded at most
+ * three times, and each node chooses the next hop from its local view. If none of them has the connection, a fourth hop
+ * returns the packet to the ingress node: that node may only have lost its conntrack entry, and its Pod can then resume
+ * the connection.
  *
- * Layer 2: the nodes that answered before, the latest first. A restarted speaker does not know them, and asks the nodes
- * that would answer after it. These have a memory of their own, and go on with it.
+ * Layer 2: the targets are the previous owners, most recent first. A restarted speaker does not know them, and forwards
+ * to its successors in the election. Those have their own owner history and continue from it.
  *
- * BGP: up to four nodes that may announce form a ring. With more, a connection can be anywhere. Then the nodes
- * beside this one are asked, because that is where a router moves flows when a next hop comes or goes (RFC 2992).
+ * BGP: up to four eligible nodes form a cycle. With more nodes, a connection can be anywhere. The targets are then the
+ * adjacent nodes, because a router moves flows to those when a next hop is added or removed (RFC 2992).
  */
 import type { Family, Ip } from '../lib/ip.ts'
 import type { Endpoint } from '../model/endpoint.ts'
@@ -24,43 +25,55 @@ import type { NodeSegment, SegmentNode } from './segment.ts'
 import { findTerminatingNodes } from './terminating.ts'
 import type { Site, World } from './world.ts'
 
-/** The most nodes that see a packet, the first one included. */
+/** Maximum number of nodes that a forwarded packet visits, including the ingress node. */
 export const MOST_TRIES = 4
 
-/** Up to this number of nodes, each of them follows who answers. */
+/** Up to this number of nodes, every node tracks the owner of each address. */
 const FEW = 64
-/** Among more nodes, only the first ones in the order of the address do. The others are never asked, and do not ask. */
+/**
+ * In larger clusters, only this many top-ranked nodes of an address track its owner. The others neither forward nor
+ * receive forwarded packets.
+ */
 const NEAR = 8
 
-/** What a plan remembers for the next plan of the same address, also if that is for another Service. */
+/** State that a forwarding plan passes to the next plan for the same address, even if that is for another Service. */
 export type ForwardingHistory = Readonly<{
-  /** The nodes that have answered for the address on Layer 2, the latest first. */
+  /** The nodes that have owned the address on Layer 2, most recent first. */
   owners: readonly string[]
-  /** Unset if no node could announce the address yet. */
+  /** Unset until some node is eligible to announce the address. */
   announcers?: AnnouncerHistory | undefined
 }>
 
-/** `answers`: this node answers for the Service on Layer 2. */
+/** Input of a node's connection forwarding plan. `isL2Owner` is true if the node announces the Service on Layer 2. */
 export type SearchSite = Site &
   ForwardingHistory &
   Readonly<{ segments: Readonly<Record<Family, NodeSegment>>; answers: boolean }>
 
-/** `ask[n]` gets a packet that was passed on n times before. It has three nodes or none, and never this node. */
+/**
+ * Connection forwarding targets for one address. `targets[n]` receives a packet that has already been forwarded n
+ * times. The list has three nodes or none, and never contains the local node.
+ */
 export type Search = Readonly<{
   ip: Ip
   ask: readonly SegmentNode[]
-  /** Gets a packet that is still unclaimed after three hops. Unset: kube-proxy on this node gets it. */
+  /** Receives a packet that is still unclaimed after three hops. If unset, kube-proxy on the local node handles it. */
   returnTo?: SegmentNode | undefined
   /** Why an unclaimed packet may not return to this node, whose Pod could have resumed the connection. */
   resetRisk?: ResetRisk | undefined
 }>
 
-/** `targetWithoutRules`: a forwarding target keeps the packet. `tooManyNodes`: the last target cannot tell where it came from. */
+/**
+ * Reason why connection forwarding may reset a connection. `targetWithoutRules`: a target without forwarding rules
+ * keeps the packet. `tooManyNodes`: the last target cannot determine the ingress node.
+ */
 export type ResetRisk = 'targetWithoutRules' | 'tooManyNodes'
 
 export type SearchPlan = ForwardingHistory & Readonly<{ searches: readonly Search[] }>
 
-/** For each address of the Service, the nodes that `node` asks. An address is left out if `node` has no segment of its family. */
+/**
+ * Returns the connection forwarding targets of a node for each address of a Service. An address is omitted if the node
+ * has no segment of its family.
+ */
 export function planSearch(service: AnnouncedService, endpoints: readonly Endpoint[], site: SearchSite): SearchPlan {
   const { world, node, restsOn } = site
   const holding = holdingOf(service, world.model)
@@ -77,12 +90,12 @@ export function planSearch(service: AnnouncedService, endpoints: readonly Endpoi
     restsOn?.(...grounds())
     return announcer?.node
   }
-  if (bgp.length > 0) restsOn?.(ALL_NODES) // any node that leaves may be asked
+  if (bgp.length > 0) restsOn?.(ALL_NODES) // Any leaving node may become a target.
   const hasPods = (name: string) => pods?.has(name) !== false
   const isBarred = (name: string) => !world.ignoreExcludeLabel && world.model.nodes.get(name)?.excluded === true
   const isSelected = (name: string) => [...l2, ...bgp].some(({ nodes }) => nodes.has(name)) && !isBarred(name)
   const allOwners = follows ? ownersAfter(site.owners, elect()) : []
-  // With policy Cluster every node may announce, so a few of them stand for all.
+  // With policy Cluster every node may announce, so a few of them represent all.
   const candidates = pods ? [...pods] : bgp.flatMap(({ nodes }) => [...nodes.values().take(MOST_TRIES)])
   const current = [...new Set([...allOwners.filter(hasPods), ...candidates.filter(isSelected)])]
   const announcers = updateAnnouncerHistory(site.announcers, service, current)
@@ -95,13 +108,13 @@ export function planSearch(service: AnnouncedService, endpoints: readonly Endpoi
     if (!follows && bgp.length === 0) return { ip, ask: [] }
     const able = pods ? segment.among(pods.values().filter(isSelected)) : segment.selectedBy(l2, bgp, isBarred)
     const inSegment = (names: readonly string[]) => names.flatMap((name) => segment.get(name) ?? [])
-    // A node without endpoints may still hold the connections of Pods that the address led to before. It needs the rules,
-    // because its kube-proxy would drop the packets of all other connections.
+    // A node without endpoints may still hold connections to Pods that the address pointed to before. It must have the
+    // forwarding rules, because its kube-proxy would drop the packets of all other connections.
     const listTargets = (names: readonly string[]) => inSegment(names).filter((one) => one.asksOn || hasPods(one.name))
     const ranked = () => inSegment(rankingOf({ ...ballot, candidates: able.map(({ name }) => name) }))
     const terminating = inSegment([...findTerminatingNodes(service, endpoints, world)].filter(isSelected))
     const scene = { me, segment, able, terminating, owners: listTargets(owners), ranked }
-    // With policy Cluster a connection is masqueraded, so it does not survive the loss of its entry without forwarding either.
+    // With policy Cluster a connection is masqueraded, so losing its conntrack entry breaks it even without forwarding.
     const withRisk = (search: Search, isOneWay = false): Search =>
       pods?.has(node) ? { ...search, resetRisk: findResetRisk(search.ask, isOneWay) } : search
     if (bgp.length === 0) {
@@ -120,26 +133,32 @@ function findResetRisk(targets: Nodes, isOneWay: boolean): ResetRisk | undefined
   return isOneWay && targets.length > 0 ? 'tooManyNodes' : undefined
 }
 
-/** Whether `askByBgp` sends the third hop to a node that all others share, and which therefore cannot return the packet. */
+/**
+ * Reports whether `selectBgpTargets` sends the third hop to a node that all others share, and which therefore cannot
+ * return the packet.
+ */
 function hasDetour({ segment, able, terminating, owners }: Scene): boolean {
   if (able.length <= MOST_TRIES) return false
   const hasWithdrawn = terminating.length > 0 && terminating.length < able.length
   return hasWithdrawn || owners.length > 0 || segment.staying(able).length < able.length
 }
 
-/** Adds former announcers to the nodes that may announce, as long as a packet can still visit all of them. */
+/** Adds former announcers to the eligible nodes, as long as a packet can still visit all of them. */
 function addFormerAnnouncers({ able, segment }: Scene, former: Nodes): Nodes {
   if (former.length === 0 || able.length >= MOST_TRIES) return able
   return segment.among([...new Set([...able, ...former])].slice(0, MOST_TRIES).map(({ name }) => name))
 }
 
-/** On Layer 2, a packet arrives at the node that answers. */
+/** Returns the node to which an unclaimed Layer 2 packet returns. That is the owner, where every packet arrives. */
 function findLayer2ReturnNode({ me, able, owners }: Scene, hasPods: (name: string) => boolean) {
   const first = owners.find(({ name }) => hasPods(name)) ?? able[0]
   return first === me ? undefined : first
 }
 
-/** Completes the circle that `askByBgp` begins. If that went by way of a node that leaves, the first node is not known. */
+/**
+ * Returns the node that completes the cycle of `selectBgpTargets`. If the packet went through a leaving node, the
+ * ingress node is unknown.
+ */
 function findBgpReturnNode({ me, segment, able }: Scene, hasPods: (name: string) => boolean) {
   const row = able.length <= MOST_TRIES ? able : segment.staying(able)
   const place = placeIn(row, me, segment)
@@ -149,7 +168,10 @@ function findBgpReturnNode({ me, segment, able }: Scene, hasPods: (name: string)
   return others.length === 2 && hasPods(me.name) ? undefined : others.find(({ name }) => hasPods(name))
 }
 
-/** Whether `node` may answer soon. Among many nodes, a few hashes mostly say no. */
+/**
+ * Reports whether a node ranks high enough that it may soon own the address. In a large cluster, a few hashes usually
+ * rule that out.
+ */
 function isNear({ node, restsOn }: Site, rivals: ReadonlySet<string>, ballot: Pick<Ballot, 'ads' | 'ip'>): boolean {
   if (rivals.size <= FEW) return true
   const isBefore = comesBefore(node, ballot)
@@ -159,19 +181,22 @@ function isNear({ node, restsOn }: Site, rivals: ReadonlySet<string>, ballot: Pi
   return ahead.length < NEAR
 }
 
-/** Keeps more nodes than are asked, since some of them lose their power. */
+/**
+ * Moves the current owner to the front of the owner history. The history is longer than the target list, because some
+ * of its nodes may lose power.
+ */
 function ownersAfter(before: readonly string[], owner: string | undefined): readonly string[] {
   return owner === undefined ? before : [...new Set([owner, ...before])].slice(0, 2 * MOST_TRIES)
 }
 
-/** The advertisements of the pool that select the Service. */
+/** Returns the L2Advertisements and BGPAdvertisements of a pool that select a Service. */
 export function advertisementsOf({ labels }: AnnouncedService, pool: string, { model }: Pick<World, 'model'>) {
   const selects = (ad: Readonly<{ serviceSelectors: readonly Selector[] }>) => matchesAny(ad.serviceSelectors, labels)
   const routed = model.peers.length > 0 ? model.bgpByPool.get(pool) : undefined
   return { l2: model.l2ByPool.get(pool)?.filter(selects) ?? [], bgp: routed?.filter(selects) ?? [] }
 }
 
-/** A Pod that ends, or is not ready, still has its connections. */
+/** Returns the nodes of all endpoints, because a terminating or unready Pod still has its connections. */
 function nodesOf(endpoints: readonly Endpoint[]): ReadonlySet<string> {
   return new Set(endpoints.flatMap(({ nodeName }) => nodeName ?? []))
 }
@@ -181,26 +206,26 @@ type Nodes = readonly SegmentNode[]
 type Scene = Readonly<{
   me: SegmentNode
   segment: NodeSegment
-  /** The nodes that may announce the Service, also if they are drained or their speaker is away. */
+  /** The nodes that may announce the Service, even if they are drained or their speaker is down. */
   able: Nodes
-  /** Those of them that have only terminating endpoints, which still drain their connections. */
+  /** The eligible nodes that have only terminating endpoints, which are still draining their connections. */
   terminating: Nodes
-  /** The nodes that have answered on Layer 2 and may still have connections, the latest first. */
+  /** The previous and current Layer 2 owners that may still have connections, most recent first. */
   owners: Nodes
-  /** The able nodes in the order of the election, whoever is drained. */
+  /** Returns the eligible nodes in election order, ignoring drains. */
   ranked(): Nodes
 }>
 
 function askOnLayer2({ me, able, owners, ranked }: Scene): Nodes {
   const known = owners.slice(0, MOST_TRIES)
   const answers = known[0] === me
-  // Guesses cost a hash for each node. In a large cluster only the node that answers makes them.
+  // Guessing costs one hash per node, so in a large cluster only the owner guesses.
   const guesses = known.length < MOST_TRIES && (answers || able.length <= MOST_TRIES) ? ranked() : []
   const likely = [...new Set([...known, ...guesses.slice(0, MOST_TRIES)])].slice(0, MOST_TRIES)
   return passes(
     likely.filter((node) => node !== me),
-    // The first of the others is the node that answers, which has looked already. If a packet comes back to that node,
-    // the likeliest one had no better idea.
+    // The first of the other nodes is the owner, which has already checked the packet. If a packet returns to the
+    // owner, the most likely target had no better candidate.
     (others) => (answers ? [0, 0, 1] : [0, 1, others - 1]),
   )
 }
@@ -220,13 +245,13 @@ function askByBgp({ me, segment, able, terminating, owners }: Scene): Nodes {
   const leaver =
     withdrawn.find(isOther) ??
     segment.leaving.values().find((node) => node !== me && able[placeIn(able, node, segment)] === node)
-  // Seen from the node at which the packet arrived: one to the left, one to the right, and two to the left.
+  // Relative to the ingress node, the hops go one to the left, one to the right, and two to the left.
   return passes([beside(-1), beside(2), leaver ?? owners.find(isOther) ?? beside(-3)].filter(isOther), () => [0, 1, 2])
 }
 
 /**
- * The three passes. `choose` gives their indexes among so many nodes that can ask on; one beyond the end means the last.
- * The first of the other nodes takes the third pass.
+ * Assigns a target to each of the three hops. Given the number of nodes that can forward, `choose` returns their
+ * indexes; an index past the end means the last. The first node that cannot forward gets the third hop.
  */
 function passes(others: Nodes, choose: (count: number) => readonly number[]): Nodes {
   const passing = others.filter(({ asksOn }) => asksOn)
@@ -236,7 +261,7 @@ function passes(others: Nodes, choose: (count: number) => readonly number[]): No
   })
 }
 
-/** Where the node is, or would be, in a list that has the order of the segment. */
+/** Returns the index that a node has, or would have, in a list that is sorted in segment order. */
 function placeIn(nodes: Nodes, { name }: SegmentNode, segment: NodeSegment): number {
   const place = segment.placeOf(name)
   let [low, high] = [0, nodes.length]

@@ -1,23 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The nodes to which this node can pass a packet, because they are on one of its links. */
+/** Tracks the nodes that share a link with the local node, and can therefore be targets of connection forwarding. */
 import type { Ip } from '../lib/ip.ts'
 
 export type SegmentNode = Readonly<{
   name: string
-  /** Its address on the link. */
+  /** The node's address on the link. */
   address: Ip
-  /** It has the rules that pass a packet on. A node without them can only be asked last. */
+  /** Whether the node has the rules to forward a packet further. A node without them can only be the last hop. */
   asksOn: boolean
 }>
 
-/** An advertisement of either protocol. */
+/** An L2Advertisement or a BGPAdvertisement. */
 type Selecting = Readonly<{ name: string; nodes: ReadonlySet<string> }>
 
-/** The nodes of one IP family, this node included. Make a new one when the model or the ring changes. */
+/**
+ * The on-link nodes of one IP family, including the local node. Create a new instance when the configuration or the
+ * membership changes.
+ */
 export class NodeSegment {
-  /** In the order of their addresses, in which routers keep next hops. */
+  /** The nodes sorted by address, which is the order in which routers keep next hops. */
   readonly nodes: readonly SegmentNode[]
-  /** The nodes that give up their routes while they still have connections. */
+  /** The nodes that are withdrawing their routes while they still have connections. */
   readonly leaving: ReadonlySet<SegmentNode>
   readonly #places: ReadonlyMap<string, number>
   readonly #selected = new Map<string, readonly SegmentNode[]>()
@@ -29,23 +32,26 @@ export class NodeSegment {
     this.#places = new Map(nodes.map(({ name }, place) => [name, place]))
   }
 
-  /** The node of that name, if it is in the segment. */
+  /** Returns the on-link node with the given name, if there is one. */
   get(name: string): SegmentNode | undefined {
     return this.nodes[this.placeOf(name)]
   }
 
-  /** Its index in `nodes`; -1 if it is not in the segment. */
+  /** Returns a node's index in `nodes`, or -1 if it is not on-link. */
   placeOf(name: string): number {
     return this.#places.get(name) ?? -1
   }
 
-  /** Those of the names that are in the segment, each once, in the order of `nodes`. */
+  /** Returns the on-link nodes with the given names, without duplicates and in address order. */
   among(names: Iterable<string>): readonly SegmentNode[] {
     const places = [...new Set(names)].map((name) => this.placeOf(name)).toSorted((a, b) => a - b)
     return places.flatMap((place) => this.nodes[place] ?? [])
   }
 
-  /** The nodes that one of the advertisements selects. Computed once for all Services with the same advertisements. */
+  /**
+   * Returns the on-link nodes that any of the advertisements selects. The result is cached for all Services with the
+   * same advertisements.
+   */
   selectedBy(
     l2: readonly Selecting[],
     bgp: readonly Selecting[],
@@ -59,7 +65,7 @@ export class NodeSegment {
     return found
   }
 
-  /** These nodes without those that leave. Computed once for each list. */
+  /** Returns the given nodes without those that are leaving. The result is cached per list. */
   staying(nodes: readonly SegmentNode[]): readonly SegmentNode[] {
     const found = this.#staying.get(nodes) ?? nodes.filter((node) => !this.leaving.has(node))
     this.#staying.set(nodes, found)

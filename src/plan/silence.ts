@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Why a node does not announce a Service. The reasons are MetalLB's, which log searches and dashboards already use, and
- * `noPeer` and `announceFailed`. The latter is also the name of MetalLB's event for it. The speaker's log, `simulate` and `explain` all use this list.
+ * Reasons why a node does not announce a Service. They are MetalLB's reasons, which log searches and dashboards already
+ * use, plus `noPeer` and `announceFailed`. The latter is also the name of MetalLB's Event for that case. The speaker's
+ * log, `simulate` and `explain` all use this list.
  */
 
 export const SILENCE_REASONS = [
@@ -33,9 +34,13 @@ export const SILENCE_REASONS = [
 
 export type SilenceReason = (typeof SILENCE_REASONS)[number]
 
-/** The result of a plan that announces nothing. `message` is one sentence for people: what prevents it, and where. */
+/**
+ * Result of a plan that announces nothing. `message` is human-readable and describes what prevents the announcement,
+ * and where.
+ */
 export type Silence = Readonly<{ announce: false; reason: SilenceReason; message: string }>
 
+/** Builds the result of a plan that announces nothing, with a reason code and a message. */
 export function silence(reason: SilenceReason, message: string): Silence {
   return { announce: false, reason, message }
 }

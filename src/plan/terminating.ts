@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * With externalTrafficPolicy Local, a node sends traffic only to its own Pods. A Pod that is shutting down soon refuses new
- * connections, so its node announces only if no node with a ready endpoint can. kube-proxy has the same order for endpoints
- * (KEP-1669).
+ * Prefers nodes with ready endpoints to nodes with only terminating ones. With externalTrafficPolicy Local, a node
+ * sends traffic only to its local Pods. A terminating Pod soon refuses new connections, so its node announces only if
+ * no node with a ready endpoint can. kube-proxy orders endpoints the same way (KEP-1669).
  */
 import type { Endpoint } from '../model/endpoint.ts'
 import type { AnnouncedService } from '../model/service.ts'
@@ -11,8 +11,9 @@ import type { World } from './world.ts'
 const NO_NODES: ReadonlySet<string> = new Set()
 
 /**
- * Returns the nodes that have a serving endpoint of the Service, but no ready one. It returns none with policy Cluster,
- * where kube-proxy chooses among all endpoints, and none while MetalLB's rule is in force.
+ * Returns the nodes that have a serving endpoint of the Service but no ready one. The result is empty with policy
+ * Cluster, where kube-proxy chooses among all endpoints, and while terminating endpoints are treated as ready for
+ * MetalLB compatibility.
  */
 export function findTerminatingNodes(
   { externalTrafficPolicy }: Pick<AnnouncedService, 'externalTrafficPolicy'>,

@@ -15,51 +15,81 @@ const NAMES = ['a', 'b']
 const SHARED = { annotations: { 'fleet.metallb.io/address': '10.0.0.1' } }
 
 const ROWS: [string, Sketch, Partial<Service>, readonly Endpoint[], RegExp][] = [
-  ['no pool holds it', {}, { ingress: [{ ip: '192.0.2.1' }] }, ON_A, /^ipNotAllowed: no single IPAddressPool/],
-  ['no advertisement', { nodes: NODES }, {}, ON_A, /^noMatchingAdvertisement: no L2Advertisement or BGPAdvertisement/],
-  ['no nodes', { l2: [l2Ad(NAMES)] }, {}, ON_A, /^noMatchingAdvertisement: there are no Nodes/],
   [
-    'an advertisement for other Services',
+    'reports an address that is in no pool',
+    {},
+    { ingress: [{ ip: '192.0.2.1' }] },
+    ON_A,
+    /^ipNotAllowed: no single IPAddressPool/,
+  ],
+  [
+    'reports a pool without an advertisement',
+    { nodes: NODES },
+    {},
+    ON_A,
+    /^noMatchingAdvertisement: no L2Advertisement or BGPAdvertisement/,
+  ],
+  ['reports a cluster without Nodes', { l2: [l2Ad(NAMES)] }, {}, ON_A, /^noMatchingAdvertisement: there are no Nodes/],
+  [
+    'reports that the only advertisement selects other Services',
     { nodes: NODES, l2: [l2Ad(NAMES, { serviceSelectors: [labelled('app', 'x')] })] },
     {},
     ON_A,
     /^noMatchingAdvertisement: no L2Advertisement or BGPAdvertisement/,
   ],
-  ['layer 2, no endpoint', { nodes: NODES, l2: [l2Ad(NAMES)] }, {}, [], /^noEndpoints: .* no endpoint that can serve/],
   [
-    'layer 2, no node that may',
+    'reports a Layer 2 Service without endpoints',
+    { nodes: NODES, l2: [l2Ad(NAMES)] },
+    {},
+    [],
+    /^noEndpoints: .* no endpoint that can serve/,
+  ],
+  [
+    'reports that all Layer 2 nodes have the exclude label',
     { nodes: [node('a', { excluded: true })], l2: [l2Ad(['a'])] },
     {},
     ON_A,
     /^nodeLabeledExcludeBalancers: no node may announce default\/web: a carries the label/,
   ],
-  ['layer 2, a node that should', { nodes: NODES, l2: [l2Ad(['b'])] }, {}, ON_A, /^$/],
-  ['BGP, nodes that should', { nodes: NODES, bgp: [bgpAd(NAMES)], peers: [peer('tor', NAMES)] }, {}, ON_A, /^$/],
-  ['BGP, no peer', { nodes: NODES, bgp: [bgpAd(NAMES)] }, {}, ON_A, /^noPeer: /],
-  ['BGP, no endpoint', { nodes: NODES, bgp: [bgpAd(NAMES)], peers: [peer('tor', NAMES)] }, {}, [], /^noEndpoints: /],
+  ['returns null if a node announces on Layer 2', { nodes: NODES, l2: [l2Ad(['b'])] }, {}, ON_A, /^$/],
   [
-    'other clusters serve it',
+    'returns null if nodes announce over BGP',
+    { nodes: NODES, bgp: [bgpAd(NAMES)], peers: [peer('tor', NAMES)] },
+    {},
+    ON_A,
+    /^$/,
+  ],
+  ['reports a BGP Service without a peer', { nodes: NODES, bgp: [bgpAd(NAMES)] }, {}, ON_A, /^noPeer: /],
+  [
+    'reports a BGP Service without endpoints',
+    { nodes: NODES, bgp: [bgpAd(NAMES)], peers: [peer('tor', NAMES)] },
+    {},
+    [],
+    /^noEndpoints: /,
+  ],
+  [
+    'reports a Service that other clusters serve',
     { nodes: NODES, bgp: [bgpAd(NAMES)], peers: [peer('tor', NAMES)] },
     { annotations: { 'fleet.metallb.io/rank': 'withdrawn' } },
     [],
     /^clusterWithdrawn: /,
   ],
   [
-    'shared with other clusters, layer 2 only',
+    'reports a multi-cluster address that is advertised only on Layer 2',
     { nodes: NODES, l2: [l2Ad(NAMES)] },
     SHARED,
     ON_A,
     /^sharedByClusters: /,
   ],
   [
-    'shared with other clusters, both, BGP without a peer',
+    'prefers the BGP reason for a multi-cluster address',
     { nodes: NODES, l2: [l2Ad(NAMES)], bgp: [bgpAd(NAMES)] },
     SHARED,
     ON_A,
     /^noPeer: /,
   ],
   [
-    'both, layer 2 forbidden by sharing',
+    'prefers a Layer 2 sharing conflict to the BGP reason',
     { nodes: NODES, l2: [l2Ad(NAMES, { serviceSelectors: [labelled('app', 'x')] })], bgp: [bgpAd(NAMES)] },
     { labels: { app: 'x' }, annotations: { 'metallb.io/allow-shared-ip': '' } },
     ON_A,
@@ -67,7 +97,7 @@ const ROWS: [string, Sketch, Partial<Service>, readonly Endpoint[], RegExp][] = 
   ],
 ]
 for (const [name, sketch, fields, endpoints, expected] of ROWS) {
-  test(`nobody announces: ${name}`, () => {
+  test(`checkAnnounced ${name}`, () => {
     const why = whyUnannounced(service(fields), endpoints, world(sketch))
     assert.match(why ? `${why.reason}: ${why.message}` : '', expected)
     const whatever = whyUnadvertised(service(fields), world(sketch))
@@ -82,39 +112,69 @@ const strict = (rank: string) => ({ annotations: { [FLEET_PERMITS]: 'x', [FLEET_
 const ONLY_A = { ...RING, speakers: new Set(['a']) }
 
 const TOLD: [string, Sketch, Partial<World>, Partial<Service>, RegExp][] = [
-  ['a node announces', BGP, RING, {}, /^$/],
-  ['the leader knows that nothing advertises it', { nodes: NODES }, RING, {}, /^$/],
-  ['its node has no speaker', { nodes: NODES, l2: [l2Ad(['b'])] }, ONLY_A, {}, /^speakerSilent: no speaker runs on b,/],
-  ['the same for BGP', { ...BGP, bgp: [bgpAd(['b'])] }, ONLY_A, {}, /^speakerSilent: no speaker runs on b,/],
+  ['reports nothing if a node announces', BGP, RING, {}, /^$/],
+  ['leaves a missing advertisement to the leading controller', { nodes: NODES }, RING, {}, /^$/],
   [
-    'no node has the interface',
+    'reports a missing speaker on the only Layer 2 node',
+    { nodes: NODES, l2: [l2Ad(['b'])] },
+    ONLY_A,
+    {},
+    /^speakerSilent: no speaker runs on b,/,
+  ],
+  [
+    'reports a missing speaker on the only BGP node',
+    { ...BGP, bgp: [bgpAd(['b'])] },
+    ONLY_A,
+    {},
+    /^speakerSilent: no speaker runs on b,/,
+  ],
+  [
+    'reports that no node has the advertised interface',
     ETH9,
     { ...RING, interfaces: new Map([['a', new Set()]]) },
     {},
     /^announceFailed: .* eth9.*; a has eth0$/,
   ],
-  ['the same without a member list', ETH9, {}, {}, /^announceFailed: .* eth9.*; a has eth0$/],
+  ['reports a missing interface without a memberlist', ETH9, {}, {}, /^announceFailed: .* eth9.*; a has eth0$/],
   [
-    'without a member list, its node is lost',
+    'reports an unreachable owner without a memberlist',
     { nodes: [node('a'), node('b', { isLost: true })], l2: [l2Ad(['b'])] },
     {},
     {},
     /^speakerSilent: no speaker runs on b,/,
   ],
-  ['a strict Service stands by', BGP, RING, strict('withdrawn'), /^clusterWithdrawn: /],
-  ['it could not serve', { ...BGP, peers: [] }, RING, strict('withdrawn'), /^noPeer: /],
-  ['it should serve, and has no permit', BGP, RING, strict('0'), /^speakerSilent: the speakers have no permit/],
-  ['it has the permit', BGP, { ...RING, permits: new Set(['default/web']) }, strict('0'), /^$/],
+  ['reports a single-active Service on standby as withdrawn', BGP, RING, strict('withdrawn'), /^clusterWithdrawn: /],
+  [
+    'reports that a standby cluster could not serve a single-active Service',
+    { ...BGP, peers: [] },
+    RING,
+    strict('withdrawn'),
+    /^noPeer: /,
+  ],
+  [
+    'reports a missing permit for a single-active Service that this cluster should serve',
+    BGP,
+    RING,
+    strict('0'),
+    /^speakerSilent: the speakers have no permit/,
+  ],
+  [
+    'reports nothing for a single-active Service with a permit',
+    BGP,
+    { ...RING, permits: new Set(['default/web']) },
+    strict('0'),
+    /^$/,
+  ],
 ]
 for (const [name, sketch, around, fields, expected] of TOLD) {
-  test(`what a speaker tells: ${name}`, () => {
+  test(`getNotAnnouncedReport ${name}`, () => {
     const teller = { world: world(sketch, around), node: 'a', interfaces: new Set(['eth0']), cards: ['eth0'] }
     const why = silenceToTell(service(fields), ON_A, teller)
     assert.match(why ? `${why.reason}: ${why.message}` : '', expected)
   })
 }
 
-test('one speaker of ours tells of each Service; without a member list, each does', () => {
+test('isNotAnnouncedReporter selects one metallb-ts speaker per Service, or every speaker without a memberlist', () => {
   const nodes = ['a', 'b', 'metallb']
   const tellers = (unaware: readonly string[], key: string) => {
     const known = world({}, { speakers: new Set(nodes), unaware: new Set(unaware) })
@@ -125,12 +185,12 @@ test('one speaker of ours tells of each Service; without a member list, each doe
   assert.equal(tellers(nodes, 'default/web'), nodes.join())
 })
 
-test('a speaker on a lost node tells of no Service, because the leader would not listen', () => {
+test('isNotAnnouncedReporter never selects a speaker on an unreachable node, which the leader would ignore', () => {
   const known = world({ nodes: [node('a'), node('b', { isLost: true })] }, { speakers: new Set(NAMES) })
   for (let at = 0; at < 20; at++) assert.ok(tellsOf(`default/web-${at}`, { world: known, node: 'a' }))
 })
 
-test('endpoints are worth a look only where an advertisement has nodes', () => {
+test('checkAdvertised returns null only if an advertisement of the pool selects a node', () => {
   assert.equal(whyUnadvertised(service(), world({ nodes: NODES }))?.reason, 'noMatchingAdvertisement')
   assert.equal(whyUnadvertised(service(), world({ nodes: NODES, l2: [l2Ad([])] }))?.reason, 'noMatchingAdvertisement')
   assert.equal(whyUnadvertised(service({ ingress: [{ ip: '192.0.2.1' }] }), world({}))?.reason, 'ipNotAllowed')
@@ -138,7 +198,7 @@ test('endpoints are worth a look only where an advertisement has nodes', () => {
   assert.equal(whyUnadvertised(service(), world({ nodes: NODES, bgp: [bgpAd(['a'])] })), null)
 })
 
-test('nodes would send the routes, but have no session: each BGPPeer is named with the cause and its nodes', () => {
+test('checkSessionsEstablished names each BGPPeer with its cause and nodes if all sessions are down', () => {
   const peers = [peer('tor', NAMES), peer('spine', ['b'])]
   const sketch = world({ nodes: NODES, bgp: [bgpAd(NAMES)], peers })
   const sessionsDown = [

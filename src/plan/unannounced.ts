@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Why no node announces a Service that has an address, as one reason for the whole Service. */
+/** Determines why no node announces a Service that has an address, as a single reason for the whole Service. */
 
 import { hash } from 'node:crypto'
 import type { BgpAdvertisement, L2Advertisement } from '../model/advertisement.ts'
@@ -18,30 +18,39 @@ import type { Silence, SilenceReason } from './silence.ts'
 import type { Ground, Site, World } from './world.ts'
 
 /**
- * Reasons in addition to those of plans: by the plan a node announces, but it has no session with a router, its speaker is
- * missing or has no permit, or no speaker may run.
+ * Reasons why a Service is not announced, in addition to the planner's skip reasons. They apply when a node should
+ * announce but has no BGP session, its speaker is missing or has no permit, or speaker Pods are forbidden.
  */
 export const UNANNOUNCED_REASONS = ['noSession', 'speakerSilent', 'speakersForbidden'] as const
 
-/** `message` is one sentence for people. `nodes`: those that the label excludes. */
+/**
+ * Reason why no node announces a Service. `message` is human-readable, and `nodes` lists the nodes that the exclude
+ * label excludes.
+ */
 export type Unannounced = Readonly<{
   reason: SilenceReason | (typeof UNANNOUNCED_REASONS)[number]
   message: string
   nodes?: readonly string[]
 }>
 
-/** Whether nobody has to do anything, because no node should announce the Service: other clusters serve it. */
+/** Reports whether a not-announced reason needs no action, which is the case if other clusters serve the Service. */
 export function isIntended(reason: string): boolean {
   return reason === 'clusterWithdrawn'
 }
 
-/** A cluster that waits for its turn at a strict Service has to know whether it could announce, or it would ask in vain. */
+/**
+ * Treats every permit as granted. A standby cluster of a single-active Service must know whether it could announce, or
+ * it would request the Service in vain.
+ */
 const AS_IF_PERMITTED = { permits: { has: () => true } }
 
-/** A node has no session with a BGPPeer. `why` is '' if the node does not know it. */
+/** A node's BGP session with a BGPPeer that is down. `reason` is '' if the node does not know the cause. */
 export type SessionDown = Readonly<{ node: string; peer: string; why: string }>
 
-/** Why no node can announce the Service, whatever its endpoints are; null: its endpoints have to be checked. */
+/**
+ * Returns the reason why no node can announce a Service regardless of its endpoints, or null if the endpoints must be
+ * checked.
+ */
 export function whyUnadvertised(service: AnnouncedService, { model }: World): Unannounced | null {
   const holding = holdingOf(service, model)
   if (!holding.ok) return unannounced(holding.silence)
@@ -51,7 +60,10 @@ export function whyUnadvertised(service: AnnouncedService, { model }: World): Un
   return unannounced(unadvertised(service, pool, [...model.nodes.keys()]))
 }
 
-/** Says so if nodes would send the routes of the Service, and none of their sessions is up. Otherwise null. */
+/**
+ * Returns a `noSession` status if nodes would send the Service's routes but none of their BGP sessions is established,
+ * and null otherwise.
+ */
 export function whyUnheard(
   service: AnnouncedService,
   endpoints: readonly Endpoint[],
@@ -72,7 +84,7 @@ export function whyUnheard(
   return found.size === 0 ? null : noSession(service, [...found])
 }
 
-/** Those of both protocols. */
+/** Returns the L2Advertisements and BGPAdvertisements of a pool. */
 function advertisementsOf(
   pool: string,
   { l2ByPool, bgpByPool }: Model,
@@ -80,12 +92,15 @@ function advertisementsOf(
   return [...(l2ByPool.get(pool) ?? []), ...(bgpByPool.get(pool) ?? [])]
 }
 
-/** A speaker and its place. `interfaces`: those that an advertisement may name there; `cards`: those that answer ARP. */
+/**
+ * Plan context of a speaker that reports unannounced Services. `interfaces` are the local interfaces that an
+ * advertisement may name, and `arpInterfaces` are those that answer ARP.
+ */
 export type Teller = Site & Readonly<{ interfaces: ReadonlySet<string>; cards: readonly string[] }>
 
 /**
- * Whether this speaker is the one that tells why no node announces the Service. Without a member list no speaker knows
- * whether another one lives, so each tells.
+ * Reports whether this speaker is the one that reports why no node announces a Service. Without a memberlist, no
+ * speaker knows whether another is alive, so all of them report.
  */
 export function tellsOf(key: string, { world, node }: Site): boolean {
   const tellers = TELLERS.get(world) ?? tellersIn(world)
@@ -95,7 +110,10 @@ export function tellsOf(key: string, { world, node }: Site): boolean {
 
 const TELLERS = new WeakMap<World, readonly string[]>()
 
-/** The leader does not listen to the speaker of a lost node, unless all nodes seem lost. */
+/**
+ * Returns the speakers that may report. The leading controller ignores speakers on unreachable nodes, unless all nodes
+ * appear unreachable.
+ */
 function tellersIn({ speakers, unaware, model }: World): readonly string[] {
   const ours = [...speakers].filter((name) => !unaware?.has(name)).toSorted()
   const heard = ours.filter((name) => model.nodes.get(name)?.isLost === false)
@@ -103,8 +121,8 @@ function tellersIn({ speakers, unaware, model }: World): readonly string[] {
 }
 
 /**
- * What a speaker tells of a Service. Null: a node announces it, or the leader knows the reason from the configuration
- * (`whyUnadvertised`).
+ * Returns the reason that a speaker reports for a Service that no node announces. Returns null if a node announces it,
+ * or if the leading controller can derive the reason from the configuration (`checkAdvertised`).
  */
 export function silenceToTell(
   service: AnnouncedService,
@@ -114,7 +132,7 @@ export function silenceToTell(
   const { world, node, interfaces, cards } = teller
   const { key } = service
   if (whyUnadvertised(service, world)) return null
-  // Without a member list, the elected node may be lost, or lack the interfaces.
+  // Without a memberlist, the elected node may be unreachable or may not have the interfaces.
   const owner = world.networks ? null : surveyL2(service, endpoints, world).announcer?.node
   const alone = owner && { speakers: new Set(world.model.nodes.get(owner)?.isLost ? [] : [owner]) }
   const isOnlyLayer2 = alone && !sendersOf(service, endpoints, world).some(() => true)
@@ -130,12 +148,12 @@ export function silenceToTell(
   return missing.length > 0 ? noSpeaker(service, missing) : why
 }
 
-/** Nodes of each advertisement that `groundsOfSilence` tries. */
+/** Number of nodes per advertisement that `getNotAnnouncedDependencies` samples. */
 const TRIED = 3
 
 /**
- * What `tellsOf` and `silenceToTell` rest on together. Nobody tells anything as long as one node could announce the Service
- * alone. Otherwise each change of the ring may make another speaker the teller.
+ * Returns the combined dependencies of `isNotAnnouncedReporter` and `getNotAnnouncedReport`. Nothing is reported as
+ * long as one node could announce the Service alone. Otherwise, any membership change may select a different reporter.
  */
 export function groundsOfSilence(service: AnnouncedService, endpoints: readonly Endpoint[], world: World): Ground[] {
   const holding = holdingOf(service, world.model)
@@ -154,12 +172,15 @@ export function groundsOfSilence(service: AnnouncedService, endpoints: readonly 
   return found !== undefined ? [found] : whyUnadvertised(service, world) ? [] : [ALL_NODES]
 }
 
-/** The nodes that send routes of the Service by their plans. */
+/** Returns the nodes whose plans announce the Service over BGP. */
 function sendersOf(service: AnnouncedService, endpoints: readonly Endpoint[], world: World): IteratorObject<string> {
   return world.speakers.values().filter((node) => planBgp(service, endpoints, { world, node }).announce)
 }
 
-/** Why no node announces the Service by its plan; null if one does. A strict Service counts as permitted. */
+/**
+ * Returns the reason why no node's plan announces a Service, or null if one does. A single-active Service is treated as
+ * permitted.
+ */
 export function whyUnannounced(
   service: AnnouncedService,
   endpoints: readonly Endpoint[],
@@ -183,12 +204,15 @@ export function whyUnannounced(
     nodes.values().map((node) => planBgp(service, endpoints, { world, node })),
     'notOwner',
   )
-  // Layer 2 is not for an address of several clusters, so what prevents BGP is the reason.
+  // Layer 2 never announces an address that several clusters share, so the BGP reason is the relevant one.
   const first = layer2?.reason === 'sharedByClusters' ? (bgp ?? layer2) : (layer2 ?? bgp)
   return unannounced(first ?? unadvertised(service, holding.pool.name, nodes))
 }
 
-/** Null: an advertisement is for a node that may announce, or for none at all. */
+/**
+ * Returns a status if all nodes that the pool's advertisements select have the exclude label. Returns null if one of
+ * them may announce, or if no node is selected.
+ */
 function whyExcluded(
   { key }: AnnouncedService,
   pool: string,
@@ -204,7 +228,9 @@ function whyExcluded(
   return { reason: 'nodeLabeledExcludeBalancers', message, nodes }
 }
 
-/** Nodes would send the routes of the Service, but have none of these sessions. */
+/**
+ * Builds the `noSession` status for a Service whose announcing nodes have none of the given BGP sessions established.
+ */
 export function noSession({ key }: Pick<Service, 'key'>, sessions: readonly SessionDown[]): Unannounced {
   const nodes = Map.groupBy(sessions, ({ peer, why }) => `BGPPeer ${peer}${why === '' ? '' : `: ${why}`}`)
   const clauses = [...nodes].map(([what, some]) => {
@@ -214,7 +240,7 @@ export function noSession({ key }: Pick<Service, 'key'>, sessions: readonly Sess
   return { reason: 'noSession', message: `no router is sent the routes of ${key}: ${join(clauses, '; ')}` }
 }
 
-/** The first silence that has a better reason than that no advertisement is for the node. */
+/** Returns the first skipped plan whose reason is more specific than that no advertisement selects the node. */
 function silenceAmong(plans: Iterable<L2Plan | BgpPlan>, uninvolved: SilenceReason): Silence | null {
   for (const plan of plans) if (!plan.announce && plan.reason !== uninvolved) return plan
   return null
@@ -232,7 +258,7 @@ function unadvertised({ key }: AnnouncedService, pool: string, nodes: readonly s
   return { announce: false, reason: 'noMatchingAdvertisement', message }
 }
 
-/** These nodes would announce the Service, if they had a speaker. */
+/** Builds the status for a Service that the given nodes would announce if they had a speaker. */
 export function noSpeaker({ key }: Pick<Service, 'key'>, nodes: readonly string[]): Unannounced {
   const message =
     `no speaker runs on ${list(nodes.toSorted())}, where ${key} should be announced; ` +
@@ -240,7 +266,10 @@ export function noSpeaker({ key }: Pick<Service, 'key'>, nodes: readonly string[
   return { reason: 'speakerSilent', message }
 }
 
-/** Nodes could announce a strict Service. By its annotation other clusters serve it, or this one should. */
+/**
+ * Builds the status for a single-active Service that nodes could announce but have no permit for. Its annotation
+ * determines whether other clusters serve it or this one should.
+ */
 function withoutPermit(service: AnnouncedService): Unannounced {
   if (!fleetRouteOf(service).announces) return unannounced(withdrawn(service))
   const message = `the speakers have no permit for the strict Service ${service.key}; check that the fleet controller runs, and that they reach it`

@@ -6,87 +6,113 @@ import type { Model } from '../model/model.ts'
 import type { GateKey, MixedGates } from './gate.ts'
 import type { NodeNetworks } from './networks.ts'
 
-/** A speaker with --l2-failback. `turn`: a later return has a higher one. `waits`: it has not been settled since. */
+/**
+ * Failback state of a speaker that runs with --l2-failback. `epoch` orders the speakers by when they rejoined (higher
+ * is later). `holdDown` is true until the speaker has failed back.
+ */
 export type Seniority = Readonly<{ turn: number; waits: boolean }>
 
-/** What limits our own node from the loss of the carrier on its memberlist's link until it reaches a peer again. */
+/**
+ * Restrictions on the local node from the moment its memberlist interface loses carrier until it reaches a peer again.
+ */
 export type LinkOutage = Readonly<{
-  /** The name of the interface. */
+  /** Name of the interface that lost carrier. */
   link: string
   /**
    * What the node knows about the other speakers.
    *
-   * - `listed`: the memberlist is as it was before the outage.
-   * - `announcing`: the speaker started without carrier, or a peer was seen to take over one of its addresses.
-   * - `unreachable`: the attempt to rejoin has timed out, and no peer was heard since.
+   * - `listed`: the memberlist is unchanged since before the outage.
+   * - `announcing`: the speaker started without carrier, or it observed a peer taking over one of its addresses.
+   * - `unreachable`: the attempt to rejoin timed out, and no message from a peer has arrived since.
    */
   peers: 'listed' | 'announcing' | 'unreachable'
-  /** The interfaces on which the node may still answer. */
+  /** The interfaces on which the node may still answer ARP/NDP. */
   intactLinks: readonly string[] | 'all'
-  /** Interfaces that lost their carrier and have it again. The node may have missed a takeover on them. Absent: none. */
+  /** Interfaces that lost and regained carrier, on which the node may have missed a takeover. Defaults to none. */
   restoredLinks?: readonly string[]
-  /** What the peers last heard about this node. */
+  /** The drain and failback state that this node last published to its peers. */
   published?: Readonly<{ node: string; isDrained: boolean; seniority: Seniority | undefined }> | undefined
-  /** The networks in which the node has an address, but none on the intact interfaces. */
+  /** The subnets in which the node has an address, but not on any intact interface. */
   lostNetworks: readonly Cidr[]
-  /** The node announces no BGP routes. */
+  /** Whether the node must not announce BGP routes. */
   withholdsRoutes: boolean
 }>
 
-/** Everything except the Service itself that decides which node announces it. */
+/**
+ * The planner's input: all configuration and membership state, apart from the Service itself, that decides which node
+ * announces a Service.
+ */
 export type World = Readonly<{
   model: Model
-  /** Names of nodes whose speaker is alive. */
+  /** Names of the nodes whose speaker is alive. */
   speakers: ReadonlySet<string>
-  /** The interfaces of each node. An absent node has every interface that an advertisement may name. */
+  /**
+   * The interfaces of each node. A node without an entry is assumed to have every interface that an advertisement may
+   * name.
+   */
   interfaces: ReadonlyMap<string, Pick<ReadonlySet<string>, 'has'>>
-  /** The interfaces of each node that have no carrier; absent: none. */
+  /** The interfaces without carrier, by node. Defaults to none. */
   unplugged?: ReadonlyMap<string, ReadonlySet<string>>
-  /** The interfaces of each node on which its responder cannot answer; absent: none. */
+  /** The interfaces on which a node's ARP/NDP responder cannot run, by node. Defaults to none. */
   unusable?: ReadonlyMap<string, readonly UnusableInterface[]>
-  /** The networks in which the nodes have an address; absent: not known. */
+  /** The subnets in which each node has an address; absent if unknown. */
   networks?: NodeNetworks
   /**
-   * A MetalLB speaker is in the memberlist. Its Layer 2 election ignores carriers, networks and the out-of-service taint.
-   * All speakers must elect the same node, so ours ignore them too.
+   * Whether an upstream MetalLB speaker is in the memberlist. Its Layer 2 election ignores carrier state, subnets and
+   * the out-of-service taint. All speakers must elect the same node, so the metallb-ts speakers then ignore them too.
    */
   hasLegacySpeaker?: boolean
   /**
-   * MetalLB's rule is in force: a terminating endpoint that still serves counts like a ready one. All speakers must elect the
-   * same node, so this holds while any member is MetalLB's speaker or runs with --prefer-ready-endpoints=false.
+   * Whether a terminating endpoint that still serves is treated as ready, as in MetalLB. All speakers must elect the
+   * same node, so this is set while any member is an upstream MetalLB speaker or runs with
+   * --prefer-ready-endpoints=false.
    */
   treatsTerminatingAsReady?: boolean
-  /** Nodes whose speaker is alive but cannot answer on Layer 2; absent: none. */
+  /** Nodes whose speaker is alive but cannot answer ARP/NDP. Defaults to none. */
   mute?: ReadonlySet<string>
   /**
-   * Nodes that fail a health gate while another one passes it. An absent gate is passed by no node or failed by no
-   * node, and keeps none from announcing. Without this field all gates are absent.
+   * For each health check, the nodes that fail it while another node passes it. A health check that all nodes pass or
+   * all nodes fail has no entry and excludes no node. Defaults to no entries.
    */
   failing?: Pick<ReadonlyMap<GateKey, ReadonlySet<string>>, 'get'>
-  /** The addresses for which no health gate counts on Layer 2; absent: none. */
+  /**
+   * Shared addresses whose Services have different health checks, which Layer 2 therefore ignores. Defaults to none.
+   */
   mixedGates?: Pick<MixedGates, 'has'>
-  /** Nodes that announce only what no other node can, because somebody drains them; absent: none. */
+  /** Drained nodes, which announce only what no other node can. Defaults to none. */
   drained?: ReadonlySet<string>
   /**
-   * Nodes whose speakers do not know who is drained, such as MetalLB's; absent: none. They expect the drained node to
-   * answer on Layer 2, so they would not take over from it.
+   * Nodes whose speakers do not support draining, such as upstream MetalLB's. They expect a drained node to keep
+   * answering on Layer 2, so they would not take over from it. Defaults to none.
    */
   unaware?: ReadonlySet<string>
-  /** By node; absent: a speaker of the ring runs without --l2-failback, so a node that comes back wins again at once. */
+  /**
+   * Failback state by node. It is absent if any speaker in the memberlist runs without --l2-failback, in which case a
+   * returning node preempts immediately.
+   */
   seniority?: ReadonlyMap<string, Seniority> | undefined
-  /** Nodes that have a BGP session with no router, so they announce no routes; absent: none. */
+  /** Nodes that have no established BGP session and therefore announce no routes. Defaults to none. */
   unheard?: ReadonlySet<string>
-  /** The strict Services that our own node may announce now, by `namespace/name`; absent: their annotations say so. */
+  /**
+   * The single-active Services that the local node currently has a permit to announce, by `namespace/name`. If absent,
+   * the Services' annotations decide.
+   */
   permits?: Pick<ReadonlySet<string>, 'has'>
-  /** Absent: the link of our own node's memberlist works. */
+  /** Set while the local node's memberlist interface has an outage. */
   linkOutage?: LinkOutage | undefined
-  /** --ignore-exclude-lb. */
+  /** Value of the --ignore-exclude-lb flag. */
   ignoreExcludeLabel: boolean
-  /** Our own node is about to leave and still announces by BGP what it did. The reasons why it leaves are ignored. */
+  /**
+   * Whether the local node is in graceful shutdown and keeps announcing its BGP routes. The planner then ignores the
+   * reasons why it is leaving.
+   */
   draining?: boolean
 }>
 
-/** The world as one node sees it: a plan says what `node` does. `restsOn` is told what the answer rests on. */
+/**
+ * Input of a plan for one node: the cluster state and the name of the node. The planner calls `dependsOn` with the
+ * dependencies of its result.
+ */
 export type Site = Readonly<{ world: World; node: string; restsOn?: ((...grounds: Ground[]) => void) | undefined }>
 
 /** Reports whether a cached plan may change because `node` joined, left or changed, given the new cluster state. */

@@ -12,10 +12,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { askLocal } from './listeners/ask-local.ts'
 
 const MAIN = join(import.meta.dirname, '../main.ts')
-/** Time limit for a process that does not end by itself. */
+/** Timeout in milliseconds for a process that does not exit by itself. */
 const PATIENCE_MS = 15_000
 
-/** Nothing listens on port 1. */
+/** Builds a kubeconfig for an unreachable API server. Nothing listens on port 1. */
 const kubeconfig = (user: object) =>
   JSON.stringify({
     'current-context': 'c',
@@ -26,7 +26,7 @@ const kubeconfig = (user: object) =>
 
 type Line = Readonly<{ level: string; msg: string }>
 
-/** A running daemon, and what it logs. */
+/** A daemon that runs as a child process, with its parsed log lines. */
 class Daemon {
   readonly lines: Line[] = []
   readonly #child: ChildProcess
@@ -47,7 +47,7 @@ class Daemon {
     for (;;) {
       const found = this.lines.find(({ msg }) => words.test(msg))
       if (found) return found
-      assert.ok(performance.now() < deadlineMs, `it does not say ${words}: ${JSON.stringify(this.lines)}`)
+      assert.ok(performance.now() < deadlineMs, `no log line matches ${words}: ${JSON.stringify(this.lines)}`)
       await sleep(50)
     }
   }
@@ -59,7 +59,7 @@ class Daemon {
   }
 }
 
-describe('a daemon with a file that it cannot use stays, says why, and goes on when it is repaired', () => {
+describe('daemon startup with an unusable file', () => {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-start-'))
   after(() => rmSync(directory, { recursive: true }))
   const path = join(directory, 'kubeconfig')
@@ -69,12 +69,12 @@ describe('a daemon with a file that it cannot use stays, says why, and goes on w
 
   const cases: readonly (readonly [name: string, before: () => void, sentence: RegExp])[] = [
     [
-      'no kubeconfig',
+      'the controller stays not ready until a missing kubeconfig is created',
       () => rmSync(path, { force: true }),
       /^cannot read \S+: it does not exist; expected a kubeconfig; /,
     ],
     [
-      'a token that no header can carry',
+      'the controller stays not ready until a token that is invalid in an HTTP header is fixed',
       () => {
         writeFileSync(token, 'two\nlines')
         writeFileSync(path, kubeconfig({ tokenFile: 'token' }))
@@ -82,7 +82,7 @@ describe('a daemon with a file that it cannot use stays, says why, and goes on w
       /^cannot read \S*token: it holds more than one line or what is no text; expected a token; /,
     ],
     [
-      'a client certificate that is none',
+      'the controller stays not ready until a malformed client certificate is fixed',
       () => writeFileSync(path, kubeconfig({ 'client-certificate-data': 'aGVsbG8=', 'client-key-data': 'aGVsbG8=' })),
       /^the certificates of the API server's credentials cannot be used: /,
     ],
@@ -108,7 +108,7 @@ describe('a daemon with a file that it cannot use stays, says why, and goes on w
     })
   }
 
-  it('a speaker with an empty key of its member list, which is stopped meanwhile', async () => {
+  it('the speaker reports an empty memberlist key and exits cleanly when stopped while waiting', async () => {
     writeFileSync(join(directory, 'secretkey'), '')
     const ring = ['--ml-bindaddr=127.0.0.1', `--ml-secret-key-path=${directory}`]
     const daemon = new Daemon(['speaker', '--node-name=n', `--manifests=${directory}`, runDirectory, ...ring])
@@ -117,7 +117,7 @@ describe('a daemon with a file that it cannot use stays, says why, and goes on w
   })
 })
 
-test('a wrong flag ends a daemon', () => {
+test('a daemon exits with an error message for a missing or invalid flag', () => {
   const cases = [
     [['speaker'], /^metallb speaker: the speaker has to know its Node/],
     [['controller', '--port=x'], /--port/],
@@ -139,7 +139,7 @@ async function freePort(): Promise<number> {
   return typeof address === 'object' ? (address?.port ?? 0) : 0
 }
 
-/** Starts the program on a directory of manifests and waits until it is ready. */
+/** Starts the controller on a directory of manifests and waits until it is ready. */
 async function onDirectory(directory: string, args: readonly string[]) {
   const command = [MAIN, 'controller', '--manifests', join(directory, 'manifests'), '--run-dir', join(directory, 'run')]
   const child = spawn(process.execPath, [...command, ...args], { stdio: ['ignore', 'pipe', 'inherit'] })
@@ -158,7 +158,7 @@ async function onDirectory(directory: string, args: readonly string[]) {
   return { lines, stop }
 }
 
-test('on a directory: ports open when they are asked for, and only then; a flag of tomorrow is a warning', async (context) => {
+test('the controller with --manifests opens only the ports that flags specify and warns about an unknown flag', async (context) => {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-start-'))
   context.after(() => rmSync(directory, { recursive: true }))
   cpSync(join(import.meta.dirname, '../../examples/basics'), join(directory, 'manifests'), { recursive: true })

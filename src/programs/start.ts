@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Picks the program by its name. Each program is loaded on demand, so that a daemon does not load the modules of the
- * others or of the command line.
+ * Dispatches to a daemon or CLI subcommand by name. Each command is imported on demand, so that a daemon does not load
+ * the modules of the other daemons or of the CLI.
  */
 import { ignoreOutputErrors } from '../lib/output.ts'
 import { supervise } from '../lib/supervise.ts'
@@ -36,7 +36,7 @@ const DAEMONS: Readonly<Record<string, Program>> = {
   }),
 }
 
-/** Runs the program that `argv` names, which is the one of the process. */
+/** Runs the daemon or CLI subcommand that `argv` names. `argv` has the format of `process.argv`. */
 export function start(argv: readonly string[]): void {
   const [, , name = '', ...args] = argv
   const daemon = Object.hasOwn(DAEMONS, name) ? DAEMONS[name] : undefined
@@ -45,8 +45,8 @@ export function start(argv: readonly string[]): void {
 }
 
 /**
- * Ends the process when the daemon is done, even if something is still open: a server that was opened before the fault
- * would answer the kubelet for ever, and the pause before a retry can take half a minute. Standard output and error are
+ * Exits the process when the daemon returns, even if handles are still open: a server that was started before an error
+ * would respond to kubelet probes forever, and a retry backoff can last 30 s. Standard output and standard error are
  * written synchronously on Linux, so no message is lost.
  */
 async function ended(running: Promise<void>): Promise<void> {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** When each Service got its address, as a client of the API server sees it by a watch. */
+/** Watches Services and records when each one was assigned an address, as observed by a client of the API server. */
 import type { ApiClient, Manifest } from '../../lab/cluster/api-client.ts'
 import { fieldAt } from '../../lab/cluster/field.ts'
 import { notObserved } from '../../lab/wait.ts'
@@ -8,20 +8,20 @@ import { reasonOf } from '../../src/lib/fault.ts'
 const SERVICES = '/api/v1/namespaces/default/services'
 
 export class Assignments {
-  /** Name → `performance.now()` of the moment. */
+  /** Maps a Service name to the `performance.now()` time at which its address was first observed. */
   readonly atMs = new Map<string, number>()
   readonly #leaving = new AbortController()
   readonly #waiting = new Map<string, (atMs: number) => void>()
   #failure: unknown
 
-  /** Starts to watch; Services that have an address by then count as of that moment. */
+  /** Starts the watch. Services that already have an address are recorded with the current time. */
   async start(client: ApiClient): Promise<void> {
     const { items, metadata } = await client.list(SERVICES)
     for (const item of items) this.#look(item)
     this.#follow(client, metadata.resourceVersion).catch((error: unknown) => (this.#failure = error))
   }
 
-  /** Resolves with the moment at which the Service got an address; throws NotObserved after `deadlineMs`. */
+  /** Resolves with the time at which the Service was assigned an address. Throws NotObserved after `deadlineMs`. */
   async of(name: string, deadlineMs: number): Promise<number> {
     const known = this.atMs.get(name)
     if (known !== undefined) return known
@@ -42,7 +42,9 @@ export class Assignments {
   }
 
   #state(): string {
-    return this.#failure === undefined ? `${this.atMs.size} have one` : `the watch ended: ${reasonOf(this.#failure)}`
+    return this.#failure === undefined
+      ? `${this.atMs.size} Services have an address`
+      : `the watch ended: ${reasonOf(this.#failure)}`
   }
 
   async #follow(client: ApiClient, resourceVersion: string): Promise<void> {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Services that come and go among many that stay, and what that costs those that come. */
+/** Creates and deletes Services next to many stable ones, and measures the allocation latency of the new Services. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ApiClient } from '../../lab/cluster/api-client.ts'
 import { inParallel } from '../../lab/cluster/apply.ts'
@@ -7,28 +7,31 @@ import { endpointSlice, service } from '../../lab/cluster/objects.ts'
 import type { ClusterProgram } from '../../lab/cluster/program.ts'
 import type { Assignments } from './assignments.ts'
 
-/** As many as a busy cluster's users and their tools. */
+/** Number of concurrent API clients, typical of the users and tools of a busy cluster. */
 const CLIENTS = 8
 const LONGEST_MS = 60_000
-/** Between one new Service and the next, each of which takes the place of one that goes. */
+/** Interval between new Services. Each new Service replaces one that is deleted. */
 const PACE_MS = 50
 
 export const NODE = 'node-1'
 
-/** Creates Services `service-FROM` up to, and without, `service-TO`; answers the moment at which the last create returned. */
+/**
+ * Creates the Services `service-FROM` (inclusive) to `service-TO` (exclusive). Returns the time at which the last
+ * create request completed.
+ */
 export async function createServices(client: ApiClient, from: number, to: number): Promise<number> {
   const names = Array.from({ length: to - from }, (_, index) => `service-${from + index}`)
   await inParallel(names, CLIENTS, async (name) => void (await client.create(service(name))))
   return performance.now()
 }
 
-/** What the cluster's own controller adds to a Service: where it is served. */
+/** Creates an EndpointSlice for each Service in the range, as the EndpointSlice controller would. */
 export async function createEndpoints(client: ApiClient, from: number, to: number): Promise<void> {
   const names = Array.from({ length: to - from }, (_, index) => `service-${from + index}`)
   await inParallel(names, CLIENTS, async (name) => void (await client.create(endpointSlice(name, [NODE]))))
 }
 
-/** Resolves when all of them have an address, with the moment at which the last got it. */
+/** Waits until every Service in the range has an address. Returns the time of the last assignment. */
 export async function allAssigned(assignments: Assignments, from: number, to: number): Promise<number> {
   let latest = 0
   for (let index = from; index < to; index++) {
@@ -38,15 +41,15 @@ export async function allAssigned(assignments: Assignments, from: number, to: nu
 }
 
 export type Churn = Readonly<{
-  /** From sending the create to seeing the address, sorted. */
+  /** Latencies from sending the create request to observing the address, sorted. */
   latenciesMs: readonly number[]
-  /** The part of that which the API server took to answer the create, sorted: nobody can be faster. */
+  /** Latencies of the create requests alone, sorted. They are the lower limit for the allocation latency. */
   createsMs: readonly number[]
-  /** Of each program: megabytes once a second. */
+  /** RSS of each process in megabytes, sampled once per second. */
   workingSetMb: ReadonlyMap<ClusterProgram, readonly number[]>
 }>
 
-/** Replaces Services for `durationMs`: one is deleted, and another created while that is under way. */
+/** Replaces Services for `durationMs`, deleting one Service and creating another concurrently in each round. */
 export async function churn(
   client: ApiClient,
   { assignments, programs }: { assignments: Assignments; programs: readonly ClusterProgram[] },
@@ -82,7 +85,7 @@ export async function churn(
 
 const ascending = (values: readonly number[]) => values.toSorted((a, b) => a - b)
 
-/** The value below which `share` of the sorted values lie; NaN of none. */
+/** Returns the value below which `fraction` of the sorted values lie, or NaN if there are no values. */
 export function quantile(sorted: readonly number[], share: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? Number.NaN
 }

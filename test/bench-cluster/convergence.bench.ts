@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Whether status writes delay announcements and allocation. A BGPAdvertisement is created for 2,000 Services on three
- * nodes, and new Services follow while the speakers write their status objects. Rounds alternate with a control, in
- * which those writes are replaced with the load that commit fe8bbcfe caused. If METALLB_BASELINE names the launcher of
- * another build (`dist/metallb`), that build runs in rounds of its own, against the same API server.
+ * Checks whether status writes delay announcements and allocation. A BGPAdvertisement is created for 2,000 Services on
+ * three nodes, and new Services are created while the speakers write their status objects. Rounds alternate with a
+ * control, in which those writes are replaced with the load that commit fe8bbcfe caused. If METALLB_BASELINE names the
+ * launcher of another build (`dist/metallb`), that build runs in separate rounds against the same API server.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { metallb, service } from '../../lab/cluster/objects.ts'
@@ -23,7 +23,7 @@ const NEW_SERVICES = 60
 const NEW_SERVICE_INTERVAL_MS = 50
 const ROUNDS = Number(process.env['METALLB_ROUNDS'] ?? 5)
 const BASELINE = process.env['METALLB_BASELINE']
-/** Daemons turn off V8's optimising compilers 5 s after their start, and users see them in that state. */
+/** Daemons turn off V8's optimising compilers 5 s after startup, so this is the state to measure. */
 const WARM_UP_MS = 6000
 const MAX_RATIO = 1.25
 const NODES = { [NODE]: '192.168.1.11', 'node-2': '192.168.1.12', 'node-3': '192.168.1.13' }
@@ -35,15 +35,18 @@ const STATUSES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/servicebgps
 type Testbed = Readonly<{ scene: Scene; assignments: Assignments; router: Router }>
 type Variant = Readonly<{ launcher: string; isControl: boolean; rounds: Round[] }>
 type Round = Readonly<{
-  /** From the request that creates the BGPAdvertisement until the router has all routes. */
+  /** Time from the request that creates the BGPAdvertisement until the router has all routes. */
   convergenceMs: number
-  /** CPU time of all speakers in that time. */
+  /** CPU time of all speakers during convergence. */
   speakerCpuMs: number
-  /** For each new Service, from the request that creates it until it has an address. */
+  /** Time from the create request until address assignment, for each new Service. */
   allocationsMs: readonly number[]
-  /** Of status objects and events, from the BGPAdvertisement until the last new Service has its address. */
+  /**
+   * Write rate of status objects and events, from creating the BGPAdvertisement until the last new Service has its
+   * address.
+   */
   writesPerSecond: number
-  /** CPU time of the API server in that time. */
+  /** CPU time of the API server over the same period as `writesPerSecond`. */
   apiServerCpuMs: number
 }>
 
@@ -87,7 +90,7 @@ export async function bench(): Promise<readonly Figure[]> {
   ]
 }
 
-/** Creates the Services, the BGPPeers and the Pods, and leaves no program running. */
+/** Creates the Services, BGPPeers and Pods, and leaves no process running. */
 async function populate({ scene, assignments }: Testbed): Promise<void> {
   const { client } = scene.server
   await createEndpoints(client, 0, SERVICES + NEW_SERVICES)
@@ -116,7 +119,9 @@ async function stopAll(programs: readonly ClusterProgram[]): Promise<void> {
   await Promise.all(programs.map((program) => program.stop()))
 }
 
-/** Starts the programs of the variant, measures, and restores the objects that `populate` left. */
+/**
+ * Starts the variant's controller and speakers, measures one round, and restores the objects that `populate` created.
+ */
 async function runRound(testbed: Testbed, { launcher, isControl }: Variant): Promise<Round> {
   const { router } = testbed
   const scene = { ...testbed.scene, launcher }
@@ -178,7 +183,10 @@ function medianBy(rounds: readonly Round[], field: Exclude<keyof Round, 'allocat
   return median(rounds.map((round) => round[field]))
 }
 
-/** The median of the rounds' quantiles, so that one disturbed round does not decide. */
+/**
+ * Returns the median of the per-round allocation latency quantiles, so that one noisy round does not determine the
+ * result.
+ */
 function allocationMs(rounds: readonly Round[], share: number): number {
   return median(
     rounds.map(({ allocationsMs }) =>

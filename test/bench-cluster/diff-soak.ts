@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A part of `make soak`: a release of the chart at work for an hour (SOAK_SECONDS). Services come and go, and the webhooks
- * get new certificates. Exit status 1 if `kubectl diff --server-side` then shows a difference, which tools such as Argo CD
- * would report or undo for ever.
+ * Soak test for configuration drift, part of `make soak`. Runs a Helm release for an hour (SOAK_SECONDS) while Services
+ * are created and deleted and the webhook certificates are rotated. Exits with status 1 if `kubectl diff --server-side`
+ * then shows a difference, which tools such as Argo CD would report or revert forever.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -20,7 +20,7 @@ import { run } from '../../lab/command.ts'
 import { CHART, helmProgram } from '../../tools/chart.ts'
 
 const NODE = 'node-1'
-/** That of the one link that `alone` makes. */
+/** Address of the only interface in the benchmark's network namespace. */
 const ADDRESS = '192.168.1.11'
 const SERVICES = '/api/v1/namespaces/default/services'
 const SECRETS = `/api/v1/namespaces/${NAMESPACE}/secrets`
@@ -34,13 +34,16 @@ const OWN = { controller: ['deployments', 7472], speaker: ['daemonsets', 7473] }
 
 const seconds = Number(process.env['SOAK_SECONDS'] ?? 3600)
 
-/** What is read of a workload. */
+/** The fields of a Deployment or DaemonSet that this test reads. */
 type Workload = Readonly<{ spec: { template: { metadata: { labels: Record<string, string> }; spec: PodSpec } } }>
 type PodSpec = Readonly<{ containers: readonly Container[] }>
 type Container = Readonly<{ args: readonly string[]; env: readonly Variable[] }>
 type Variable = Readonly<{ name: string; value?: string; valueFrom?: { fieldRef: { fieldPath: string } } }>
 
-/** Starts the one Pod of a workload of the release as a process, as its template says. */
+/**
+ * Starts the single Pod of a workload of the release as a local process, using the arguments and environment of its Pod
+ * template.
+ */
 async function startPod(server: ApiServer, program: keyof typeof OWN): Promise<ClusterProgram> {
   const { client, kubectl, kubeconfig } = server
   const [kind, port] = OWN[program]
@@ -62,14 +65,15 @@ async function startPod(server: ApiServer, program: keyof typeof OWN): Promise<C
   const valueOf = ({ value, valueFrom }: Variable) => value ?? fields[valueFrom?.fieldRef.fieldPath ?? ''] ?? ''
   const variables = Object.fromEntries(env.map((variable) => [variable.name, valueOf(variable)]))
   const flags = ['--kubeconfig', server.kubeconfigFor(name), '--run-dir', scratchDirectory(program)]
-  const ports = ['--port', String(port), '--health-probe-port', String(port + 10_000)] // both share a network here
-  const noKey = { METALLB_ML_SECRET_KEY_PATH: '' } // nobody mounts it
+  // Both Pods share one network namespace.
+  const ports = ['--port', String(port), '--health-probe-port', String(port + 10_000)]
+  const noKey = { METALLB_ML_SECRET_KEY_PATH: '' } // No kubelet mounts the memberlist Secret.
   return new ClusterProgram([program, ...args, ...flags, ...ports], { env: { ...variables, ...noKey } })
 }
 
-/** What applying the release again would change; '' if nothing. */
+/** Returns what reapplying the release would change, or '' if nothing would change. */
 async function difference({ kubectl, kubeconfig }: ApiServer, manifest: string): Promise<string> {
-  // kubectl ends with 1 if there is a difference, and with more if it fails.
+  // kubectl diff exits with 1 if there is a difference, and with a higher status if it fails.
   const command = '"$@" || test $? -eq 1'
   return await run([
     'sh',
@@ -89,7 +93,7 @@ async function difference({ kubectl, kubeconfig }: ApiServer, manifest: string):
 const hasAddress = (object: unknown) => fieldAt(object, 'status', 'loadBalancer', 'ingress', 0, 'ip') !== undefined
 const authority = (object: unknown) => fieldAt(object, 'webhooks', 0, 'clientConfig', 'caBundle')
 
-/** Services that come and go, one every few seconds. */
+/** Creates and deletes one Service every few seconds for `durationMs`. */
 async function work({ client }: ApiServer, durationMs: number): Promise<void> {
   const live: string[] = []
   for (const endMs = performance.now() + durationMs; performance.now() < endMs; await sleep(PACE_MS)) {
@@ -104,12 +108,15 @@ async function work({ client }: ApiServer, durationMs: number): Promise<void> {
   for (const name of live) for (const object of [service(name), endpointSlice(name, [])]) await client.delete(object)
 }
 
-/** Takes the certificate away, as if it had run out; resolves when the API server knows the next one. */
+/**
+ * Removes the webhook certificate, as if it had expired, and waits until the webhook configuration has the new CA
+ * bundle.
+ */
 async function renew({ client }: ApiServer): Promise<void> {
   const old = authority(await client.get(`${CONFIGURATION.path}/${CONFIGURATION.name}`))
   const body = [{ op: 'remove', path: '/data' }]
   await client.request('PATCH', `${SECRETS}/metallb-webhook-cert`, { body, type: 'application/json-patch+json' })
-  await observed(client, CONFIGURATION, (one) => authority(one) !== old, 'there is a new authority')
+  await observed(client, CONFIGURATION, (one) => authority(one) !== old, 'the CA bundle has changed')
 }
 
 async function soak(server: ApiServer): Promise<readonly string[]> {
@@ -140,7 +147,7 @@ async function soak(server: ApiServer): Promise<readonly string[]> {
 }
 
 const users = ['controller', 'speaker'].map((name) => serviceAccount(`metallb-${name}`))
-// There is no kube-proxy: the API server calls the webhooks at the Service's endpoint itself.
+// There is no kube-proxy, so the API server calls the webhooks directly at the Service's endpoint.
 const server = await startApiServer({ users, flags: { 'enable-aggregator-routing': 'true' }, audit: false })
 try {
   if ((await soak(server)).length > 0) process.exitCode = 1

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The time from the create of a Service to the first ARP answer for its address, and what asking in advance adds to it. */
+/**
+ * Measures the time from creating a Service to the first ARP reply for its address, and how much duplicate address
+ * detection adds to it.
+ */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { apply } from '../../lab/cluster/apply.ts'
@@ -16,20 +19,20 @@ const PACE_MS = 100
 const LONGEST_MS = 30_000
 const CLIENT = { source: '02:00:00:00:00:c8', senderMac: '02:00:00:00:00:c8', senderIp: numberOf('192.168.1.200') }
 
-/** Times in milliseconds. Only a pool in the network of the node is asked for. */
+/** Returns latencies in milliseconds. Duplicate address detection runs only for a pool in the node's subnet. */
 export async function bench(): Promise<readonly Figure[]> {
   const scene = await makeScene()
   const programs = [await startController(scene), await startSpeaker(scene)]
   const tap = new Tap('nowhere')
   try {
     await tap.ready
-    await medianIn(scene, tap, '192.0.2') // warms the programs up
+    await medianIn(scene, tap, '192.0.2') // Warms up the controller and the speaker.
     const plain = await medianIn(scene, tap, '198.51.100')
     const asking = await medianIn(scene, tap, '192.168.1')
-    const name = 'create to the first ARP answer, p50'
+    const name = 'create to the first ARP reply, p50'
     return [
       { name, value: asking, unit: 'ms', bound: null, note: `${SERVICES} Services` },
-      { name: `${name}: what asking in advance adds`, value: asking - plain, unit: 'ms', bound: 5 },
+      { name: `${name}: added by duplicate address detection`, value: asking - plain, unit: 'ms', bound: 5 },
     ]
   } finally {
     await tap.close()
@@ -38,7 +41,10 @@ export async function bench(): Promise<readonly Figure[]> {
   }
 }
 
-/** For Services of a new pool that begins at `network`.100. */
+/**
+ * Returns the median time in milliseconds from create to first ARP reply, for Services of a new pool that starts at
+ * `network`.100.
+ */
 async function medianIn({ server: { client } }: Scene, tap: Tap, network: string): Promise<number> {
   const from = `from-${network.replaceAll('.', '-')}`
   const names = Array.from({ length: SERVICES }, (_, at) => `${from}-${at}`)
@@ -55,7 +61,7 @@ async function medianIn({ server: { client } }: Scene, tap: Tap, network: string
   return quantile(timesMs, 0.5)
 }
 
-/** Asks every millisecond. Resolves with the time of the answer. */
+/** Sends an ARP request every millisecond and resolves with the time of the first reply. */
 async function answered(tap: Tap, targetIp: number): Promise<number> {
   const target = { destination: BROADCAST_MAC, targetMac: '00:00:00:00:00:00', targetIp }
   const question = encode({ operation: 'request', ...CLIENT, ...target })
@@ -65,7 +71,7 @@ async function answered(tap: Tap, targetIp: number): Promise<number> {
   }
   const endMs = performance.now() + LONGEST_MS
   while (!tap.take().some(isAnswer)) {
-    assert.ok(performance.now() < endMs, 'nobody answers for the address of a new Service')
+    assert.ok(performance.now() < endMs, 'no ARP reply for the address of a new Service')
     tap.send(question)
     await sleep(1)
   }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Several clusters with an API server each and the same GlobalServices. Only the first one gets a fleet controller: what
- * those of the others would write is written here.
+ * Runs several clusters, each with an API server and the same GlobalServices. Only the first cluster gets a fleet
+ * controller. This fixture writes what the fleet controllers of the other clusters would write.
  */
 import type { ApiClient, Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
@@ -15,29 +15,29 @@ export const ACCOUNT = 'fleet'
 const INSTALLATION = new URL('../../deploy/manifests/fleet/fleet.yaml', import.meta.url).pathname
 const NODES = [1, 2, 3]
 const FIRST_NODE_PORT = 30_001
-/** API servers that start or are filled at a time: each keeps a processor busy for some seconds. */
+/** Number of API servers that are started or populated concurrently. Each keeps a CPU busy for several seconds. */
 const STARTS = 3
-/** For each API server. */
+/** Number of concurrent clients per API server. */
 const CLIENTS = 8
 const SHARED = { 'fleet.metallb.io/shared': 'true' }
-/** As often as a fleet controller. */
+/** Matches the Lease renewal interval of the fleet controller. */
 const RENEWAL_MS = 1000
 
 export type FleetPlan = Readonly<{ services: number; clusters: number }>
 
 export class FleetClusters {
-  /** The first is our own. */
+  /** The API servers. The first belongs to the local cluster. */
   readonly servers: readonly ApiServer[]
   readonly #plan: FleetPlan
   #renewal: NodeJS.Timeout | undefined
 
-  /** Use `start`. */
+  /** Use `start` instead of calling the constructor. */
   constructor(servers: readonly ApiServer[], plan: FleetPlan) {
     this.servers = servers
     this.#plan = plan
   }
 
-  /** Resolves when all objects are there but those that the first cluster's fleet controller writes. */
+  /** Starts the clusters and creates all objects except those that the first cluster's fleet controller writes. */
   static async start(plan: FleetPlan): Promise<FleetClusters> {
     const servers: ApiServer[] = []
     const clusters = new FleetClusters(servers, plan)
@@ -82,7 +82,9 @@ export class FleetClusters {
     })
   }
 
-  /** What the fleet controller of this cluster says while everything is well. */
+  /**
+   * Returns the GlobalService status that the fleet controller of `cluster` would report when all members are healthy.
+   */
   #statusOf(cluster: number, at: number): object {
     const since = new Date().toISOString().replace(/\.\d+/, '')
     const names = Array.from({ length: this.#plan.clusters }, (_, index) => nameOf(index))
@@ -112,24 +114,27 @@ export class FleetClusters {
 
 const RIGHTS = readManifests(INSTALLATION).filter(({ kind }) => /^(?:Cluster)?Role(?:Binding)?$/.test(kind))
 
-/** Name of our own cluster. */
+/** Name of the local cluster, in which the fleet controller under test runs. */
 export const OWN = nameOf(0)
 
 function nameOf(cluster: number): string {
   return `cluster-${cluster + 1}`
 }
 
-/** All loopback addresses belong to this machine. */
+/** Returns the address of a node. It is a loopback address, so it reaches this machine. */
 function addressOf(cluster: number, node: number): string {
   return `127.0.${cluster + 1}.${node}`
 }
 
-/** Without it, health checks would not go to loopback addresses. */
+/**
+ * Returns the value for --cluster-node-networks. Without that flag, health checks to loopback addresses are not
+ * allowed.
+ */
 export function nodeNetworks(clusters: number): string {
   return Array.from({ length: clusters }, (_, at) => `${nameOf(at)}=${addressOf(at, 0)}/24`).join(',')
 }
 
-/** Of the GlobalService with this number, in all clusters. */
+/** Returns the node port of the GlobalService with this index, which is the same in all clusters. */
 export function nodePortOf(at: number): number {
   return FIRST_NODE_PORT + at
 }
@@ -144,7 +149,7 @@ function serviceAddress(at: number): string {
   return `203.0.113.${at + 1}`
 }
 
-/** The Service with its endpoints, and the address that the controller would have given it. */
+/** Creates the Service, its EndpointSlice, and the address that the controller would have assigned. */
 async function createMember(client: ApiClient, at: number): Promise<void> {
   const ports = [{ name: 'http', protocol: 'TCP', port: 80, nodePort: nodePortOf(at) }]
   const member = service(`app-${at}`, { allocateLoadBalancerNodePorts: true, ports })

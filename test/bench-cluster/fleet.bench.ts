@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the fleet controller of one of ten clusters needs for 200 GlobalServices while everything is well. */
+/** Measures the CPU and memory usage of one fleet controller with 200 healthy GlobalServices in ten clusters. */
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -18,12 +18,15 @@ const SERVICES = 200
 const CLUSTERS = 10
 const INTERVAL_MS = 5000
 const PATIENCE_MS = 120_000
-/** By then the program has released what only its start needed. */
+/** After this time the process has released the memory that it needed only during startup. */
 const SETTLE_MS = 30_000
 const MEASURED_MS = 40_000
 const GLOBAL_SERVICES = '/apis/fleet.metallb.io/v1alpha1/namespaces/default/globalservices'
 
-/** Throws if members are not up, or probed too seldom: then the figures would say nothing. */
+/**
+ * Runs the benchmark. Throws if members are not up or are probed too rarely, because the measurements would then be
+ * meaningless.
+ */
 export async function bench(): Promise<readonly Figure[]> {
   const dist = scratchDirectory('dist')
   await bundle(dist)
@@ -68,7 +71,7 @@ function startFleetController({ own }: FleetClusters, launcher: string): Cluster
   return new ClusterProgram(['fleet-controller', ...flags], { launcher, env: { METALLB_NODE: process.execPath } })
 }
 
-/** Resolves when the fleet controller says of each GlobalService that all members are up, and nothing is wrong. */
+/** Waits until every GlobalService is Ready and reports all members as up. */
 async function allUp({ own }: FleetClusters): Promise<void> {
   const expected = { holds: areWell, what: 'all members are up', deadlineMs: PATIENCE_MS }
   await observedAll(own.client, GLOBAL_SERVICES, expected)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** FRR's bgpd in place of BIRD. It needs more CPU time for each route, so it shows contention that BIRD hides. */
+/** Runs FRR's bgpd instead of BIRD. FRR needs more CPU time per route, so it reveals contention that BIRD hides. */
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
@@ -61,7 +61,10 @@ export class FrrRouter extends Router {
   }
 }
 
-/** Talks to the socket directly, because a vtysh process for each poll would cost more than what is measured. */
+/**
+ * Runs a command over the vty socket directly, because starting vtysh for each poll would cost more than the work being
+ * measured.
+ */
 async function runVtyCommand(vty: Socket, command: string): Promise<string> {
   const { promise, resolve } = Promise.withResolvers<string>()
   let response = ''

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who holds which address, followed without a gap: an address held twice, and one that is lost, is noted for good. */
+/**
+ * Continuously tracks which Service holds which address, and records a violation for every duplicate or lost address.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ApiClient, Manifest, WatchEvent } from '../../lab/cluster/api-client.ts'
 import { fieldAt } from '../../lab/cluster/field.ts'
@@ -9,34 +11,34 @@ const SERVICES = '/api/v1/namespaces/default/services'
 const AGAIN_MS = 500
 
 export class Holders {
-  /** In words; at most one for each change of a Service. */
+  /** Descriptions of the violations, at most one per Service update. */
   readonly violations: string[] = []
   readonly #addresses = new Map<string, string>()
   readonly #holders = new Map<string, string>()
   readonly #leaving = new AbortController()
 
-  /** How many hold an address. */
+  /** Number of Services that hold an address. */
   get count(): number {
     return this.#addresses.size
   }
 
-  /** Follows from now on, also beyond the end of an API server that comes back. */
+  /** Starts watching Services. The watch resumes after an API server restart. */
   start(client: ApiClient): void {
-    supervise('following who holds what', this.#follow(client))
+    supervise('watching address ownership', this.#follow(client))
   }
 
   stop(): void {
     this.#leaving.abort()
   }
 
-  /** Takes what stands in a list: who is not in it is gone. */
+  /** Applies the result of a list request. Services that are missing from it are treated as deleted. */
   replace(items: readonly Manifest[]): void {
     const present = new Set(items.map(({ metadata }) => metadata.name))
     for (const name of this.#addresses.keys()) if (!present.has(name)) this.#release(name)
     for (const item of items) this.#look(item)
   }
 
-  /** Takes an event of a watch. */
+  /** Applies one watch event. */
   see({ type, object }: WatchEvent): void {
     if (type === 'DELETED') this.#release(object.metadata.name)
     else if (type === 'ADDED' || type === 'MODIFIED') this.#look(object)
@@ -72,7 +74,7 @@ export class Holders {
         const events = client.watch(SERVICES, metadata.resourceVersion, this.#leaving.signal)
         for await (const event of events) this.see(event)
       } catch {
-        await sleep(AGAIN_MS) // an API server that is away is part of the story
+        await sleep(AGAIN_MS) // An API server outage is part of the scenario.
       }
     }
   }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Controller and speaker as small Pods: a fifth of a core, 128 MiB, no capability but NET_RAW. */
+/**
+ * Runs the controller and the speaker with the limits of a small Pod: 0.2 cores, 128 MiB, and no capability except
+ * NET_RAW.
+ */
 import assert from 'node:assert/strict'
 import type { ApiClient } from '../../lab/cluster/api-client.ts'
 import { fieldAt } from '../../lab/cluster/field.ts'
@@ -13,10 +16,10 @@ import { makeScene, type Scene, startController, startSpeaker } from './scene.ts
 
 const COUNT = 2000
 const SMALL = { cores: 0.2, memoryBytes: 128 * 2 ** 20 }
-/** Status objects come at 50 a second, and events last. */
+/** Status objects are written at 50 per second, and events are written last. */
 const PATIENCE_MS = 120_000
 
-/** What was lost is a count, with the bound 0. */
+/** Runs the benchmark. Lost events, lost status objects and OOM kills are counts with a threshold of 0. */
 export async function bench(): Promise<readonly Figure[]> {
   const scene = await makeScene()
   const assignments = new Assignments()
@@ -76,7 +79,10 @@ const eventSubject = (event: unknown) =>
   fieldAt(event, 'reason') === 'IPAllocated' ? fieldAt(event, 'involvedObject', 'name') : undefined
 const statusSubject = (status: unknown) => fieldAt(status, 'status', 'serviceName')
 
-/** How many Services no object of the collection is about, when none is missing any more or patience is at its end. */
+/**
+ * Waits until every Service has an object in the collection at `path`, or until the timeout. Returns the number of
+ * Services that still have none.
+ */
 async function lacking(client: ApiClient, path: string, subjectOf: (object: unknown) => unknown): Promise<number> {
   const missing = (objects: Objects) => {
     const subjects = new Set([...objects.values()].map(subjectOf))

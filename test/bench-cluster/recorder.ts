@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What of a running daemon may grow with time, sampled once a second: memory, file descriptors, turns of the loop. */
+/**
+ * Samples, once per second, the resources of a running daemon that could grow over time: memory, file descriptors and
+ * event loop iteration time.
+ */
 import { readdirSync } from 'node:fs'
 import { request } from 'node:http'
 import type { ClusterProgram } from '../../lab/cluster/program.ts'
@@ -10,15 +13,20 @@ const EVERY_MS = 1000
 export type Measure = Readonly<{ name: string; unit: string; allowance: Allowance }>
 
 /**
- * Allowed an hour is the least that an hour can tell from chance: a Pod that keeps 3 MB an hour outlives a day in its
- * 128 MiB. Waves are what was seen with nothing wrong: between two of V8's collections of old objects, one to two minutes
- * of churn apart, memory rises by 8 MB; ten connections come and go. With half of that to spare, half a minute only shows
- * what keeps some 40 kB of each Service.
+ * The sampled metrics and their allowed growth. `perHour` is the smallest growth that a one-hour run can distinguish
+ * from noise: a Pod that leaks 3 MB per hour survives more than a day in 128 MiB. `wave` is the oscillation observed in
+ * healthy runs plus a 50 % margin: memory rises by 8 MB between two V8 old-generation collections, which are one to two
+ * minutes of churn apart, and ten connections open and close. A 30 s run therefore only detects leaks of about 40 kB
+ * per Service.
  */
 export const MEASURES = {
   workingSet: { name: 'working set', unit: 'MB', allowance: { perHour: 3, wave: { height: 12, hours: 1 / 30 } } },
   files: { name: 'open files', unit: '', allowance: { perHour: 1, wave: { height: 12, hours: 1 / 30 } } },
-  turn: { name: 'turn of the loop, mean', unit: 'ms', allowance: { perHour: 1, wave: { height: 5, hours: 1 / 30 } } },
+  turn: {
+    name: 'mean event loop iteration',
+    unit: 'ms',
+    allowance: { perHour: 1, wave: { height: 5, hours: 1 / 30 } },
+  },
 } as const satisfies Record<string, Measure>
 
 export class Recorder {
@@ -28,7 +36,7 @@ export class Recorder {
   #turns: Turns
   #timer: NodeJS.Timeout | undefined
 
-  /** Samples from now on. */
+  /** Starts sampling the process. */
   static async start(program: ClusterProgram): Promise<Recorder> {
     const { socket } = await program.said('listening')
     const socketPath = String(socket).replace(/^@/, '\0')
@@ -49,7 +57,7 @@ export class Recorder {
 
   #arm(): void {
     this.#timer = setTimeout(() => {
-      // One that does not answer has nothing to be sampled; the end of the run says what became of it.
+      // An unresponsive process yields no sample. Its state is reported at the end of the run.
       this.#sample().then(
         () => this.#timer && this.#arm(),
         () => this.#timer && this.#arm(),
@@ -72,7 +80,7 @@ export class Recorder {
 type Turns = Readonly<{ count: number; seconds: number }>
 type Parts = Readonly<{ program: ClusterProgram; socketPath: string; turns: Turns }>
 
-/** How many turns there were since the start, and what they took together. */
+/** Returns the number and total duration of event loop iterations since the process started. */
 async function turnsOf(socketPath: string): Promise<Turns> {
   const text = await metricsFrom(socketPath)
   const valueOf = (name: string) => Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(text)?.[1])

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** For a control measurement: replaces the speakers' status writes with a fixed load on the API server. */
+/** Replaces the speakers' status writes with a fixed load on the API server, for a control measurement. */
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -7,12 +7,15 @@ import type { ApiClient } from '../../lab/cluster/api-client.ts'
 import { metallb } from '../../lab/cluster/objects.ts'
 
 const PORT = 9444
-/** The rate at which speakers wrote at commit fe8bbcfe. It must not follow the speakers' own constant. */
+/**
+ * The rate at which speakers wrote at commit fe8bbcfe. It must not be derived from the speakers' current rate limit.
+ */
 export const REFERENCE_WRITES_PER_SECOND = 80
 
 /**
- * Registers an admission webhook that never answers, so each of a speaker's workers waits in its first write. Rejected
- * writes would not do, because they are retried at the full rate. Returns the function that removes the webhook.
+ * Registers an admission webhook that never responds, so that each of a speaker's workers blocks in its first write.
+ * Rejecting the writes would not work, because they are retried at the full rate. Returns a function that removes the
+ * webhook.
  */
 export async function stallStatusWrites(client: ApiClient): Promise<() => Promise<void>> {
   const sockets: Socket[] = []

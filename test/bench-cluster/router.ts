@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A real router (BIRD 2) at the other end of the namespace's link, and how many routes it has at any moment. */
+/** Runs BIRD 2 as the router at the far end of the benchmark's veth pair, and queries its route and session counts. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
@@ -14,19 +14,25 @@ import { BirdControl } from '../bench/bird-control.ts'
 export const ROUTER_ASN = 64_501
 export const OWN_ASN = 64_500
 
-/** The other end of the link that test/bench-cluster/alone makes. */
+/** The far end of the veth pair that test/bench-cluster/alone creates. */
 const LINK = 'nowhere'
 const NEAR_LINK = 'node0'
 const LOOK_MS = 5
 
-/** BIRD tells its neighbours by their addresses alone, so a node with several sessions needs several. */
+/**
+ * The two addresses of a BGP session. BIRD identifies neighbors by address alone, so a node needs one address per
+ * session.
+ */
 export type Ends = Readonly<{ router: string; node: string }>
 
-/** What a router has heard of its neighbours. */
+/** Session start times and prefix counters that a router reports for its established sessions. */
 export type Told = Readonly<{
-  /** When each session came up, in milliseconds of the day: the same again, but for rounding, as long as none ends. */
+  /**
+   * Start time of each session in milliseconds since midnight. Apart from rounding, it is stable until the session
+   * resets.
+   */
   sinceMs: readonly number[]
-  /** Announced or withdrawn in all of them together, with or without effect. */
+  /** Total number of prefixes announced or withdrawn in all sessions, including redundant ones. */
   prefixes: number
 }>
 
@@ -39,7 +45,10 @@ export class Router {
     this.#control = control
   }
 
-  /** One session between each of these. Takes the link's other end into a namespace of its own. */
+  /**
+   * Starts BIRD with one session per address pair, and moves the far end of the veth pair into BIRD's network
+   * namespace.
+   */
   static async start(sessions: readonly Ends[]): Promise<Router> {
     const directory = scratchDirectory('router')
     const [config, socket] = [join(directory, 'bird.conf'), join(directory, 'bird.ctl')]
@@ -48,20 +57,23 @@ export class Router {
     return new Router(router, await answering(socket))
   }
 
-  /** Networks in its table, and routes to them: one from each session that has it. */
+  /**
+   * Returns the number of networks in the routing table and of routes to them (one per session that announces the
+   * network).
+   */
   async counts(): Promise<{ routes: number; networks: number }> {
     const text = await this.#control.ask('show route count')
     const [, routes, networks] = /(\d+) of \d+ routes for (\d+) networks in table master4/.exec(text) ?? []
     return { routes: Number(routes ?? 0), networks: Number(networks ?? 0) }
   }
 
-  /** Sessions that are up. */
+  /** Returns the number of established BGP sessions. */
   async sessions(): Promise<number> {
     const text = await this.#control.ask('show protocols')
     return text.split('\n').filter((line) => line.includes('Established')).length
   }
 
-  /** What it was told so far in the sessions that are up; throws where they are not so many. */
+  /** Returns the statistics of the established sessions. Throws unless exactly `sessions` are established. */
   async told(sessions: number): Promise<Told> {
     const text = await this.#control.ask('show protocols all')
     const sinceMs = [...text.matchAll(/ up +(\S.*?) +Established/g)].map(([, time]) =>
@@ -69,13 +81,13 @@ export class Router {
     )
     const counts = [...text.matchAll(/Import (?:updates|withdraws): +(\d+)/g)].map(([, count]) => Number(count))
     if (sinceMs.length !== sessions || counts.length !== 2 * sessions)
-      throw new Error(`not ${sessions} are up: ${text}`)
+      throw new Error(`expected ${sessions} established sessions: ${text}`)
     return { sinceMs, prefixes: counts.reduce((sum, count) => sum + count, 0) }
   }
 
   /**
-   * Resolves when it is so, with the moment at which it was seen; throws NotObserved after `deadlineMs`. The router counts
-   * all its routes for each look, so nobody should look more often than it takes.
+   * Polls until `condition` holds and returns the time at which it was observed. Throws NotObserved after `deadlineMs`.
+   * The router counts all its routes for each poll, so callers should not poll more often than necessary.
    */
   async until(
     holds: () => Promise<boolean>,
@@ -84,7 +96,8 @@ export class Router {
   ): Promise<number> {
     const end = performance.now() + deadlineMs
     while (!(await holds())) {
-      if (performance.now() > end) throw notObserved(`the router: ${what}, not within ${deadlineMs / 1000} s`)
+      if (performance.now() > end)
+        throw notObserved(`timed out after ${deadlineMs / 1000} s waiting for the router: ${what}`)
       await sleep(lookMs)
     }
     return performance.now()
@@ -97,13 +110,15 @@ export class Router {
   }
 }
 
-/** Runs a shell command in a network namespace of its own, which gets the link's other end and the routers' addresses. */
+/**
+ * Runs a shell command in a new network namespace, which gets the far end of the veth pair and the router addresses.
+ */
 export async function spawnRouter(command: string, sessions: readonly Ends[]): Promise<ChildProcess> {
   const begin = `read go && exec ${command}`
   const [program = '', ...rest] = bound(['unshare', '--net', 'sh', '-c', begin])
   const router = spawn(program, rest, { stdio: ['pipe', 'ignore', 'inherit'] })
   const pid = String(await unshared(router.pid ?? 0))
-  if (await isTaken()) await makeLink() // by an earlier run, with whose namespace it went
+  if (await isTaken()) await makeLink() // The veth pair was destroyed with the namespace of an earlier run.
   await run(['ip', 'link', 'set', LINK, 'netns', pid])
   const inside = ['nsenter', '-t', pid, '-n']
   for (const address of new Set(sessions.map(({ router: own }) => own)))
@@ -125,14 +140,14 @@ async function isTaken(): Promise<boolean> {
   return !(await run(['ip', '-o', 'link', 'show'])).includes(` ${LINK}@`)
 }
 
-/** As test/bench-cluster/alone makes it. */
+/** Creates the veth pair in the same way as test/bench-cluster/alone. */
 async function makeLink(): Promise<void> {
   await run(['ip', 'link', 'add', NEAR_LINK, 'type', 'veth', 'peer', 'name', LINK])
   await run(['ip', 'address', 'add', '192.168.1.11/24', 'dev', NEAR_LINK])
   await run(['ip', 'link', 'set', NEAR_LINK, 'up'])
 }
 
-/** The process that `unshare` becomes has its own network namespace a moment after it was started. */
+/** Waits until the process has entered a new network namespace, which `unshare` does shortly after it starts. */
 async function unshared(pid: number): Promise<number> {
   const here = await run(['readlink', '/proc/self/ns/net'])
   for (;;) {

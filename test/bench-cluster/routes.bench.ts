@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Services on their way to a real router: all at once when they are first advertised, and one new one among many. */
+/**
+ * Measures how fast routes reach a real router: for all Services when they are first advertised, and for one new
+ * Service among many.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { inParallel } from '../../lab/cluster/apply.ts'
 import { createNode, endpointSlice, metallb, service } from '../../lab/cluster/objects.ts'
@@ -17,16 +20,16 @@ const MORE = 10_000
 const NEW = 60
 const RELABELLED = 500
 const PAUSE_MS = 100
-/** Between looks at what takes seconds. */
+/** Poll interval for operations that take seconds. */
 const SELDOM_MS = 20
-/** The router works out anew at each look when a session came up. */
+/** BIRD recomputes the start time of a session for each query, so the value varies slightly. */
 const ROUNDING_MS = 100
 const SMALL_NODE = 'small'
 const NAMES = [NODE, 'node-2', 'node-3', SMALL_NODE] as const
 const PEERS = [0, 1, 2, 3]
 const SMALL = { cores: 0.2, memoryBytes: 128 * 2 ** 20 }
 
-/** Times in milliseconds, from before the request that begins it until the router has all routes. */
+/** Returns latencies in milliseconds, from just before the triggering request until the router has all routes. */
 export async function bench(): Promise<readonly Figure[]> {
   const nodes = Object.fromEntries(NAMES.slice(0, 3).map((name) => [name, addressOf(name, 0)]))
   const scene = await makeScene({ nodes, protocol: null })
@@ -83,7 +86,7 @@ async function measure(scene: Scene, assignments: Assignments, router: Router): 
   ]
 }
 
-/** That which the namespace's link has already. */
+/** The address that the namespace's interface already has. */
 const GIVEN = '192.168.1.11'
 
 function addressOf(node: (typeof NAMES)[number], at: number): string {
@@ -94,7 +97,7 @@ function routerOf(at: number): string {
   return `192.168.1.${1 + at}`
 }
 
-/** The session of that number of this node. */
+/** Returns the BGPPeer for one session of the node. */
 function peer(node: (typeof NAMES)[number], at: number) {
   const nodeSelectors = [{ matchLabels: { 'kubernetes.io/hostname': node } }]
   const ends = { peerAddress: routerOf(at), sourceAddress: addressOf(node, at) }
@@ -104,7 +107,10 @@ function peer(node: (typeof NAMES)[number], at: number) {
 
 const ADVERTISEMENT = metallb('BGPAdvertisement', 'benchmark', { communities: ['64500:100'] })
 
-/** All Services there are, to sessions that are up and have nothing. */
+/**
+ * Advertises all existing Services to established sessions without routes. Returns the milliseconds until the router
+ * has all routes.
+ */
 async function advertised({ server }: Scene, router: Router, count: number): Promise<number> {
   const sessions = await router.sessions()
   const began = performance.now()
@@ -118,7 +124,7 @@ async function withdrawn({ server }: Scene, router: Router): Promise<void> {
   await router.until(async () => (await router.counts()).routes === 0, 'no route')
 }
 
-/** Each takes the place of another, which is deleted at the same moment. */
+/** Measures the latency from creating a Service to its routes. Each new Service replaces one that is deleted. */
 async function newServices({ server: { client } }: Scene, router: Router): Promise<Figure[]> {
   const latenciesMs: number[] = []
   for (let at = 0; at < NEW; at++) {
@@ -154,16 +160,16 @@ async function fourPeers({ server }: Scene, router: Router, [first]: readonly Cl
   return [
     { name, value: first?.workingSetMb() ?? Number.NaN, unit: 'MB', bound: 100 },
     {
-      name: `${RELABELLED} Services relabelled: UPDATEs' routes told without need`,
+      name: `${RELABELLED} Services relabelled: redundant prefixes in UPDATEs`,
       value: after.prefixes - before.prefixes,
       unit: '',
       bound: 0,
-      note: `beside ${before.prefixes} before, in six sessions`,
+      note: `${before.prefixes} prefixes before, in six sessions`,
     },
   ]
 }
 
-/** Touches Services so that nothing of their routes changes; a label of another value than before. */
+/** Sets a label on Services, which must not change their routes. `touched` must differ from the previous value. */
 async function relabel(client: Scene['server']['client'], touched: string): Promise<void> {
   const names = Array.from({ length: RELABELLED }, (_, index) => `service-${NEW + index}`)
   await inParallel(names, 8, async (name) => {
@@ -173,7 +179,7 @@ async function relabel(client: Scene['server']['client'], touched: string): Prom
   })
 }
 
-/** A node whose speaker has a fifth of a core and 128 MiB, and four sessions. */
+/** Measures a speaker that is limited to 0.2 cores and 128 MiB and has four sessions. */
 async function smallPod(scene: Scene, router: Router): Promise<Figure[]> {
   const { client } = scene.server
   const before = (await router.counts()).routes
@@ -188,7 +194,7 @@ async function smallPod(scene: Scene, router: Router): Promise<Figure[]> {
   })
   const isThere = async () => (await router.counts()).routes >= before + MANY * 4
   const ended = await router.until(isThere, 'all routes of the small Pod by four sessions', { deadlineMs: 120_000 })
-  await relabel(client, 'twice') // so that memory is that of a process at work
+  await relabel(client, 'twice') // Puts the process under load before its memory is measured.
   await sleep(3000)
   const lost = before + MANY * 4 - (await router.counts()).routes
   const workingSet = speaker.workingSetMb()

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A cluster to measure in: an API server with what we install, a node, a pool, and the bundle's programs as processes. */
+/**
+ * Cluster fixture for benchmarks: an API server with the MetalLB installation, a node, a pool, and the bundled
+ * components as local processes.
+ */
 import { join } from 'node:path'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
 import { apply, applyCrds, installation } from '../../lab/cluster/apply.ts'
@@ -10,38 +13,39 @@ import { scratchDirectory } from '../../lab/cluster/scratch.ts'
 import { bundle } from '../../tools/bundle.ts'
 import { NODE } from './churn.ts'
 
-/** That of the one link that `alone` makes. */
+/** Address of the only interface in the benchmark's network namespace. */
 const ADDRESS = '192.168.1.11'
-/** All run on one machine here, so their ports differ. */
+/** All components run on one machine, so each needs a distinct port. */
 const CONTROLLER_PORT = 7472
 const STANDBY_PORT = 7470
 const HEALTH_ABOVE = 10_000
-/** 131,072 addresses. */
+/** The pool's range, with 131,072 addresses. */
 const RANGE = '198.18.0.0/15'
 
 export type Scene = Readonly<{ server: ApiServer; launcher: string }>
 
 export type ScenePlan = Readonly<{
-  /** Nodes by their names, with their addresses. */
+  /** Maps node names to node addresses. */
   nodes?: Readonly<Record<string, string>>
-  /** How the pool is announced; null: not yet. */
+  /** Protocol by which the pool is advertised, or null to create no advertisement. */
   protocol?: 'layer2' | null
 }>
 
 /**
- * Builds the bundle and starts the API server with all that `kubectl apply` gives a cluster. What is measured is what
- * runs in one: with webhooks, the member list and its watch, and a port for metrics.
+ * Builds the bundle and starts an API server with all objects that `kubectl apply` installs. The benchmarks thus
+ * measure the production setup, with webhooks, memberlist, the BFD mesh and a metrics port.
  */
 export async function makeScene({ nodes = { [NODE]: ADDRESS }, protocol = 'layer2' }: ScenePlan = {}): Promise<Scene> {
   const dist = scratchDirectory('dist')
   await bundle(dist)
-  // There is no kube-proxy: the API server calls the webhooks at the Service's endpoint itself.
+  // There is no kube-proxy, so the API server calls the webhooks directly at the Service's endpoint.
   const server = await startApiServer({ flags: { 'enable-aggregator-routing': 'true' } })
   await apply(server.client, [namespace()])
   await applyCrds(server.client)
   for (const [name, address] of Object.entries(nodes)) await createNode(server.client, name, { address })
   const announced = protocol === null ? [] : [metallb('L2Advertisement', 'benchmark', {})]
-  await apply(server.client, [pool('benchmark', RANGE), ...announced]) // before there are webhooks that nobody answers
+  // Must precede the webhook configuration, because no webhook server runs yet.
+  await apply(server.client, [pool('benchmark', RANGE), ...announced])
   await apply(server.client, installation())
   await apply(server.client, [webhookEndpoint(ADDRESS)])
   return { server, launcher: join(dist, 'metallb') }
@@ -49,7 +53,10 @@ export async function makeScene({ nodes = { [NODE]: ADDRESS }, protocol = 'layer
 
 const CONTROLLER: Pod = { program: 'controller', name: 'controller', node: NODE, address: ADDRESS }
 
-/** Starts the controller with the rights of its service account; resolves when it decides and answers webhook calls. */
+/**
+ * Starts the controller with the permissions of its ServiceAccount. Resolves when it is the leader and serves its
+ * webhooks.
+ */
 export async function startController(scene: Scene, within: readonly string[] = []): Promise<ClusterProgram> {
   await createPod(scene.server, CONTROLLER)
   const controller = await restartController(scene, within)
@@ -57,12 +64,12 @@ export async function startController(scene: Scene, within: readonly string[] = 
   return controller
 }
 
-/** Starts it again in its Pod, as a kubelet does; resolves at once. */
+/** Restarts the controller in its existing Pod, as the kubelet does. Does not wait for readiness. */
 export async function restartController(scene: Scene, within: readonly string[] = []): Promise<ClusterProgram> {
   return await start(scene, { pod: CONTROLLER, port: CONTROLLER_PORT, within })
 }
 
-/** Starts another replica, in a Pod of its own; resolves when it knows all objects and waits for the Lease. */
+/** Starts a second controller replica in a new Pod. Resolves when its caches are synced and it waits for the Lease. */
 export async function startStandby(scene: Scene): Promise<ClusterProgram> {
   const pod = { ...CONTROLLER, name: 'controller-standby' }
   await createPod(scene.server, pod)
@@ -73,15 +80,18 @@ export async function startStandby(scene: Scene): Promise<ClusterProgram> {
 
 export type SpeakerPlan = Readonly<{
   node?: string
-  /** One of this namespace. */
+  /** An address that is configured in this network namespace. */
   address?: string
-  /** For metrics; each speaker of a namespace has its own. */
+  /** Metrics port, which must be unique among the speakers of a network namespace. */
   port?: number
-  /** The Pod exists already, because an earlier speaker ran in it. */
+  /** True if the Pod already exists because an earlier speaker ran in it. */
   hasPod?: boolean
 }>
 
-/** Starts a node's speaker likewise, with NET_RAW as its one capability; resolves when it announces what it should. */
+/**
+ * Starts a node's speaker with the permissions of its ServiceAccount and NET_RAW as its only capability. Resolves when
+ * it is ready.
+ */
 export async function startSpeaker(
   scene: Scene,
   within: readonly string[] = [],

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** 2,000 and 10,000 Services in a cluster: how long they wait for an address, what that costs, and how memory stands. */
+/** Measures allocation latency, API requests and memory usage with 2,000 and 10,000 Services in a cluster. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AuditEvent } from '../../lab/cluster/audit.ts'
 import { service } from '../../lab/cluster/objects.ts'
@@ -13,16 +13,19 @@ const MANY = 2000
 const MORE = 10_000
 const CHURN_MS = 30_000
 const REST_MS = 10_000
-/** Changed in what concerns nobody here. */
+/** Number of Services that get a label change that is irrelevant to MetalLB. */
 const RELABELLED = 200
 const WRITES = new Set(['create', 'update', 'patch', 'delete'])
 
-/** Times in milliseconds, memory in megabytes (10^6 bytes); writes are counted in the API server's audit log. */
+/**
+ * Returns times in milliseconds and memory in megabytes (10^6 bytes). Writes are counted in the API server's audit log.
+ */
 export async function bench(): Promise<readonly Figure[]> {
   const scene = await makeScene()
   const assignments = new Assignments()
   try {
-    // Endpoints first, and a speaker: Services that nobody can announce would get a condition that says so.
+    // Create the endpoints and a speaker first, because Services that no node can announce would get an extra
+    // condition.
     await createEndpoints(scene.server.client, 0, MANY)
     const controller = await startController(scene)
     const speaker = await startSpeaker(scene)
@@ -48,7 +51,7 @@ async function burstFigures({ server }: Scene, assignments: Assignments): Promis
   const began = performance.now()
   const lastCreate = await createServices(server.client, 0, MANY)
   const lastAddress = await allAssigned(assignments, 0, MANY)
-  await sleep(1500) // events and the pool's counters follow
+  await sleep(1500) // Wait for the events and the pool status to be written.
   const writes = writesOf(server.auditEvents())
   const perService = writes.filter(({ objectRef }) => PER_SERVICE.has(objectRef?.resource ?? '')).length / MANY
   const pools = writes.filter(({ objectRef }) => objectRef?.resource === 'ipaddresspools')
@@ -61,7 +64,7 @@ async function burstFigures({ server }: Scene, assignments: Assignments): Promis
   ]
 }
 
-/** How often one of these follows another. */
+/** Returns the average rate of the audit events per second. */
 function perSecond(events: readonly AuditEvent[]): number {
   const timesMs = events.map(({ requestReceivedTimestamp }) => Date.parse(requestReceivedTimestamp))
   return (1000 * (timesMs.length - 1)) / (Math.max(...timesMs) - Math.min(...timesMs))
@@ -69,7 +72,10 @@ function perSecond(events: readonly AuditEvent[]): number {
 
 const PER_SERVICE = new Set(['services', 'events'])
 
-/** What the controller asks for and writes when nothing happens that concerns it; the Lease is renewed all the same. */
+/**
+ * Counts the controller's API requests while idle, and its writes after irrelevant changes. Lease renewals are
+ * excluded.
+ */
 async function restFigures({ server }: Scene): Promise<Figure[]> {
   const before = ownEvents(server.auditEvents()).length
   await sleep(REST_MS)
@@ -112,7 +118,7 @@ async function churnFigures({ server }: Scene, assignments: Assignments, plan: C
   const { latenciesMs, createsMs } = result
   return [
     {
-      name: `${present}: the API server's answer to the create, p50`,
+      name: `${present}: the API server's response to the create, p50`,
       value: quantile(createsMs, 0.5),
       unit: 'ms',
       bound: null,
@@ -124,7 +130,10 @@ async function churnFigures({ server }: Scene, assignments: Assignments, plan: C
   ]
 }
 
-/** From the start of a controller until it has given a new Service its address, after one that stopped and one that crashed. */
+/**
+ * Measures the time until a controller assigns its first address: after a clean stop, after a crash, and on leader
+ * failover.
+ */
 async function startFigures(scene: Scene, assignments: Assignments, running: ClusterProgram): Promise<Figure[]> {
   const restarted = async (name: string) => {
     await scene.server.client.create(service(name))
@@ -134,11 +143,11 @@ async function startFigures(scene: Scene, assignments: Assignments, running: Clu
   }
   await running.stop()
   const stopped = await restarted('after-stop')
-  await sleep(1500) // what it has to write besides is written
+  await sleep(1500) // Let the controller finish its remaining writes.
   await stopped.controller.kill()
   const crashed = await restarted('after-crash')
   const standby = await startStandby(scene)
-  await sleep(1500) // the Lease is renewed meanwhile
+  await sleep(1500) // Let the leader renew the Lease.
   await crashed.controller.kill()
   const killed = performance.now()
   await scene.server.client.create(service('after-take-over'))

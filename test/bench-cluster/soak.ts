@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `make soak`: Services come and go for an hour (SOAK_SECONDS) among 2,000 that stay, beside a real API server, which is
- * away for 90 seconds before the measurement begins. Exit status 1 if memory, open files or turns of the loop of a
- * daemon rise (../bench/slope.ts says what that is), if an address was held twice or lost, or if a daemon logged an
- * error. Runs of less than five minutes, such as CI's, have 200 Services and an API server that stays.
+ * Soak test, part of `make soak`. Creates and deletes Services for an hour (SOAK_SECONDS) next to 2,000 stable ones,
+ * against a real API server that is down for 90 seconds before the measurement starts. Exits with status 1 if a
+ * daemon's memory, open files or event loop iteration time grow (as defined in ../bench/slope.ts), if an address was
+ * duplicated or lost, or if a daemon logged an error. Runs shorter than five minutes, such as in CI, use 200 Services
+ * and no API server outage.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterProgram } from '../../lab/cluster/program.ts'
@@ -15,7 +16,7 @@ import { MEASURES, Recorder } from './recorder.ts'
 import { makeScene, type Scene, startController, startSpeaker } from './scene.ts'
 
 const LONG_S = 300
-/** An API server ends watches after half an hour at the earliest; each stretch begins one. */
+/** Each phase starts a new watch, because the API server may close a watch after half an hour. */
 const STRETCH_MS = 300_000
 const MAX_WORKING_SET_MB = 90
 
@@ -25,7 +26,7 @@ const plan = { services: isLong ? 2000 : 200, warmUpMs: isLong ? 60_000 : 10_000
 
 type Programs = Readonly<{ controller: ClusterProgram; speaker: ClusterProgram }>
 
-/** Answers with what is wrong, in sentences. */
+/** Runs the soak test and returns one message per failure. */
 async function soak(scene: Scene): Promise<readonly string[]> {
   const { client } = scene.server
   const holders = new Holders()
@@ -37,14 +38,14 @@ async function soak(scene: Scene): Promise<readonly string[]> {
   await stretch(scene, plan.warmUpMs)
   if (plan.awayMs > 0) await beAway(scene)
   const rises = await measured(scene, programs)
-  await sleep(1000) // the last deletions are on their way
+  await sleep(1000) // Wait for the last deletions to arrive.
   const held = holders.count
   holders.stop()
   if (held !== plan.services) holders.violations.push(`${held} of ${plan.services} Services hold an address at the end`)
   return [...rises, ...holders.violations, ...(await errorsOf(programs))]
 }
 
-/** Churn for so long, of Services that all get an address. */
+/** Runs Service churn for `durationMs` and returns the allocation latencies. Every Service must get an address. */
 async function stretch({ server }: Scene, durationMs: number): Promise<readonly number[]> {
   const assignments = new Assignments()
   try {
@@ -72,11 +73,11 @@ async function measured(scene: Scene, programs: Programs): Promise<readonly stri
   for (const [, recorder] of recorders) recorder.stop()
   latenciesMs.sort((a, b) => a - b)
   const [p50, p99] = [quantile(latenciesMs, 0.5), quantile(latenciesMs, 0.99)]
-  say(`${latenciesMs.length} Services came; create to address p50 ${p50.toFixed(0)} ms, p99 ${p99.toFixed(0)} ms`)
+  say(`${latenciesMs.length} Services created; create to address p50 ${p50.toFixed(0)} ms, p99 ${p99.toFixed(0)} ms`)
   return recorders.flatMap(([name, recorder]) => rising(name, recorder))
 }
 
-/** Says how each measure went, and answers with those that rise or are beyond what they may be. */
+/** Prints the trend of each metric, and returns a message for each one that grows or exceeds its limit. */
 function rising(program: string, { samples }: Recorder): string[] {
   const wrong: string[] = []
   for (const key of ['workingSet', 'files', 'turn'] as const) {
@@ -86,7 +87,7 @@ function rising(program: string, { samples }: Recorder): string[] {
     const tilt = `${slope.perHour.toFixed(1)} ± ${slope.noisePerHour.toFixed(1)} ${unit} an hour in the later half`
     const what = `${program}, ${name}: ${first.toFixed(1)} to ${last.toFixed(1)} ${unit}, ${tilt}`
     say(what)
-    if (isRising(slope, allowance)) wrong.push(`it rises: ${what}; allowed are ${allowance.perHour} an hour`)
+    if (isRising(slope, allowance)) wrong.push(`growth detected: ${what}; the limit is ${allowance.perHour} per hour`)
     if (key === 'workingSet' && !(last <= MAX_WORKING_SET_MB)) wrong.push(`more than ${MAX_WORKING_SET_MB} MB: ${what}`)
   }
   return wrong
@@ -95,8 +96,8 @@ function rising(program: string, { samples }: Recorder): string[] {
 async function errorsOf(programs: Programs): Promise<readonly string[]> {
   const wrong: string[] = []
   for (const [name, program] of Object.entries(programs)) {
-    if (program.hasEnded) wrong.push(`the ${name} ended: ${program.lastWords()}`)
-    else if ((await program.stop()) !== 0) wrong.push(`the ${name} did not stop as it should: ${program.lastWords()}`)
+    if (program.hasEnded) wrong.push(`the ${name} exited: ${program.lastWords()}`)
+    else if ((await program.stop()) !== 0) wrong.push(`the ${name} did not shut down cleanly: ${program.lastWords()}`)
     const errors = program.lines.filter(({ level }) => level === 'error')
     for (const error of errors) wrong.push(`the ${name} logged an error: ${JSON.stringify(error)}`)
   }
@@ -110,7 +111,7 @@ function say(line: string): void {
 const scene = await makeScene()
 try {
   const wrong = await soak(scene)
-  for (const sentence of wrong) say(`wrong: ${sentence}`)
+  for (const sentence of wrong) say(`FAIL: ${sentence}`)
   if (wrong.length > 0) process.exitCode = 1
 } finally {
   await scene.server.stop()

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What speakers write when many Services are announced at once, and what that costs the API server. */
+/**
+ * Measures the speakers' API writes when many Services are announced at once, and the resulting CPU usage of the API
+ * server.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AuditEvent } from '../../lab/cluster/audit.ts'
 import { metallb } from '../../lab/cluster/objects.ts'
@@ -16,10 +19,10 @@ const NODES = { [NODE]: '192.168.1.11', 'node-2': '192.168.1.12', 'node-3': '192
 const ROUTER = '192.168.1.1'
 const SPEAKER = 'system:serviceaccount:metallb-system:speaker'
 const WRITES = new Set(['create', 'update', 'patch', 'delete'])
-/** Without a write for so long, nothing is left to write. */
+/** The speakers are considered done after this long without a write. */
 const QUIET_MS = 5000
 
-/** Counted in the API server's audit log, from the moment at which a BGPAdvertisement is created. */
+/** Counts writes in the API server's audit log, starting when a BGPAdvertisement is created. */
 export async function bench(): Promise<readonly Figure[]> {
   const scene = await makeScene({ nodes: NODES, protocol: null })
   const assignments = new Assignments()
@@ -67,13 +70,14 @@ async function measure(scene: Scene, assignments: Assignments, router: Router): 
   return [
     { name: `${name}: writes by speakers`, value: writes.length, unit: '', bound: 3 * MANY },
     { name: `${name}: most writes in a second`, value: mostInSecond(writes), unit: '', bound: 100 },
-    // The rate limit of 80 writes a second allows 75 s. The rest is for the pauses in which announcements come first.
+    // At the rate limit of 80 writes per second this takes 75 s. The margin covers the pauses in which announcements
+    // have priority.
     { name: `${name}: time until all is written`, value: tookMs / 1000, unit: 's', bound: 100 },
     { name: `${name}: API server, meanwhile`, value: 100 * busy, unit: '% of a core', bound: null },
   ]
 }
 
-/** Resolves when speakers have written nothing for a while. */
+/** Waits until the speakers have written nothing for `QUIET_MS`. */
 async function calm(scene: Scene): Promise<void> {
   for (let [before, count] = [-1, 0]; count !== before; ) {
     await sleep(QUIET_MS)
@@ -86,7 +90,7 @@ function writesOf({ server }: Scene): AuditEvent[] {
   return server.auditEvents().filter(({ user, verb }) => user.username === SPEAKER && WRITES.has(verb))
 }
 
-/** In any second, whenever it begins. */
+/** Returns the highest number of writes in any sliding window of one second. */
 function mostInSecond(writes: readonly AuditEvent[]): number {
   const timesMs = writes
     .map(({ requestReceivedTimestamp }) => Date.parse(requestReceivedTimestamp))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The measuring process of arp.bench.ts, in a network namespace of its own: a wire whose near end has an address that
- * the kernel answers for, one for our responder, and one for arp-control.c. Prints its measurements as JSON.
+ * Worker process of arp.bench.ts, which runs in a separate network namespace. The near end of a veth pair has three
+ * addresses, served by the kernel, the ARP fast path and arp-control.c. Prints its measurements as JSON.
  */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -21,7 +21,10 @@ const REQUESTS = 2000
 /** Only the median of these rounds is used, which needs fewer samples than p99. */
 const PINNED_REQUESTS = 500
 
-/** Medians over the rounds, in nanoseconds: until the asking process has the answer, and until it is on its interface. */
+/**
+ * ARP latencies in nanoseconds, as medians over the rounds: until the client process has the reply, and until the reply
+ * arrives at its interface.
+ */
 export type Latency = Readonly<{ p50: number; p99: number; p50Arrival: number; p99Arrival: number }>
 export type Comparison = Readonly<Record<'kernel' | 'control' | 'ours', Latency>>
 export type Measured = Readonly<{
@@ -43,7 +46,7 @@ makeWire('near', 'far')
 ip('address', 'add', `${KERNEL}/24`, 'dev', 'near')
 const links = openLinks()
 const near = links.list().find(({ name }) => name === 'near')
-if (!near) throw new Error('the wire has no near end')
+if (!near) throw new Error('the near end of the veth pair is missing')
 const reflex = openNeighborReflex({ pauseMs: 1000 })
 reflex.listen({ onSuspended: () => reflex.confirm(), onConflict: () => undefined })
 reflex.attach('arp', near)
@@ -58,7 +61,7 @@ async function run(...args: string[]): Promise<number[]> {
   return stdout.trim().split(' ').map(Number)
 }
 
-/** Measures the three responders in alternating rounds, so that a noisy moment of the machine hits all of them. */
+/** Measures the three responders in alternating rounds, so that noise on the machine affects all of them equally. */
 async function compare(requests = REQUESTS): Promise<Comparison> {
   const rounds: Record<keyof Comparison, number[][]> = { kernel: [], control: [], ours: [] }
   for (let round = 0; round < ROUNDS; round++) {
@@ -69,7 +72,10 @@ async function compare(requests = REQUESTS): Promise<Comparison> {
   return { kernel: middle(rounds.kernel), control: middle(rounds.control), ours: middle(rounds.ours) }
 }
 
-/** Compares with both responders on one CPU, and the clients on the same or another one. The threads stay pinned. */
+/**
+ * Compares the responders with both pinned to `responderCpu` and the clients pinned to `clientCpu`. The threads stay
+ * pinned afterwards.
+ */
 async function comparePinned(responderCpu: string, clientCpu: string): Promise<Comparison> {
   for (const id of [findResponderThread(), control.pid]) await execute('taskset', ['-pc', responderCpu, String(id)])
   await execute('taskset', ['-pc', clientCpu, String(process.pid)]) // The clients inherit the main thread's affinity.
@@ -85,7 +91,7 @@ function middle(rounds: readonly number[][]): Latency {
   return { p50: column(0), p99: column(1), p50Arrival: column(2), p99Arrival: column(3) }
 }
 
-/** Keeps this thread parsing 10 MB of JSON, time and again, until the work is done. */
+/** Keeps this thread busy by repeatedly parsing 10 MB of JSON until `work` settles. */
 async function whileBusy<T>(work: Promise<T>): Promise<T> {
   const item = { name: 'service', labels: { app: 'web', tier: 'front', note: 'x'.repeat(40) } }
   const text = JSON.stringify(Array.from({ length: 100_000 }, () => item))
@@ -106,7 +112,7 @@ function findResponderThread(): string | undefined {
   )
 }
 
-/** Processor time of the responder thread so far, in nanoseconds. */
+/** Returns the CPU time that the responder thread has used so far, in nanoseconds. */
 function threadNs(): number {
   return Number(readFileSync(`/proc/self/task/${findResponderThread()}/schedstat`, 'utf8').split(' ')[0])
 }
@@ -119,7 +125,7 @@ async function underNoise(): Promise<[share: number, perSecond: number]> {
 
 const tenth = (number: number) => `10.0.${number >> 8}.${number & 255}`
 
-/** One changed claim among 10,000: table, filter and all. */
+/** Returns the median milliseconds to change one claim among 10,000, including the table and socket filter updates. */
 function update(): number {
   reflex.update(Array.from({ length: 10_000 }, (_, i) => ({ ip: tenth(3 * i), reach: 'all' })))
   const times = Array.from({ length: 100 }, (_, i) => {

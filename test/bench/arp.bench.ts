@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How the ARP reflex compares with the kernel answering for its own address, measured by turns in one run: medians of
- * rounds of requests 0.2 ms apart over a veth pair, client and responder on one machine. The kernel answers inside the
- * client's own system call, so it never wakes a thread; most of our time is the scheduler waking ours. That cost depends
- * on the machine, so the bound of the median is against arp-control.c, which pays it too (docs/dev/arp-latency.md).
+ * Compares the ARP fast path with the kernel's ARP responder, alternating within one run. Results are medians of rounds
+ * of requests sent 0.2 ms apart over a veth pair, with client and responder on one machine. The kernel replies inside
+ * the client's system call and never wakes a thread, whereas most of the fast path's latency is the scheduler waking
+ * its thread. That cost depends on the machine, so the threshold for the median is relative to arp-control.c, which
+ * pays it too (docs/dev/arp-latency.md).
  */
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
@@ -16,8 +17,7 @@ const microseconds = (ns: number) => `${(ns / 1000).toFixed(1)} µs`
 
 const against = (a: number, b: number) => `${microseconds(a)} against the kernel's ${microseconds(b)}`
 
-const inHand = (a: number, b: number) =>
-  `${against(a, b)}, from asking until the client, asleep meanwhile, has the answer`
+const inHand = (a: number, b: number) => `${against(a, b)}, from the request until the blocked client has the reply`
 
 export async function bench(): Promise<Figure[]> {
   const [program, args] = inNamespace([process.execPath, join(import.meta.dirname, 'arp-scene.ts')])
@@ -27,42 +27,42 @@ export async function bench(): Promise<Figure[]> {
   const { kernel, control, ours } = unpinned
   return [
     {
-      name: 'ARP answer, p50, against a minimal C responder on the same CPU',
+      name: 'ARP reply, p50, against a minimal C responder on the same CPU',
       value: sameCpu.ours.p50 / sameCpu.control.p50,
       unit: '',
       bound: 1.5,
       note: `${microseconds(sameCpu.ours.p50)} against ${microseconds(sameCpu.control.p50)}`,
     },
     {
-      name: 'ARP answer, p50, against a minimal C responder, from another CPU',
+      name: 'ARP reply, p50, against a minimal C responder, from another CPU',
       value: otherCpu.ours.p50 / otherCpu.control.p50,
       unit: '',
       bound: null,
       note: `${microseconds(otherCpu.ours.p50)} against ${microseconds(otherCpu.control.p50)}; the kernel needs ${microseconds(otherCpu.kernel.p50)}`,
     },
     {
-      name: 'ARP answer, p50, against the kernel',
+      name: 'ARP reply, p50, against the kernel',
       value: ours.p50 / kernel.p50,
       unit: '',
       bound: null,
       note: inHand(ours.p50, kernel.p50),
     },
     {
-      name: 'ARP answer of a minimal C responder, p50, against the kernel',
+      name: 'ARP reply of a minimal C responder, p50, against the kernel',
       value: control.p50 / kernel.p50,
       unit: '',
       bound: null,
       note: inHand(control.p50, kernel.p50),
     },
     {
-      name: 'ARP answer, p50, without the wake-up of the asking process',
+      name: 'ARP reply, p50, without the wake-up of the client',
       value: ours.p50Arrival / kernel.p50Arrival,
       unit: '',
       bound: null,
-      note: `${against(ours.p50Arrival, kernel.p50Arrival)}, until the kernel's time stamp of the answer's arrival`,
+      note: `${against(ours.p50Arrival, kernel.p50Arrival)}, until the kernel's receive timestamp of the reply`,
     },
     {
-      name: 'ARP answer, p99, while the main thread parses 10 MB of JSON',
+      name: 'ARP reply, p99, while the main thread parses 10 MB of JSON',
       value: whileBusy.ours.p99 / whileBusy.kernel.p99,
       unit: '',
       bound: 10,

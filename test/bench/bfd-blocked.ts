@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Loaded by node beside a program: its main thread works for METALLB_BENCH_BLOCKED_MS of every second and does nothing
- * else meanwhile.
- */
+/** Preload script for `node --import` that blocks the main thread for METALLB_BENCH_BLOCKED_MS of every second. */
 import { isMainThread } from 'node:worker_threads'
 
 const blockedMs = Number(process.env['METALLB_BENCH_BLOCKED_MS'] ?? 0)

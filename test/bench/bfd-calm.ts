@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Speakers whose main thread is at work for 300 ms of every second, beside busy processes: with SCHED_FIFO at 50 ms × 3,
- * without at 300 ms × 3, and so below a quota. Nobody may be taken for dead. Its argument is a CalmPlan; prints a Calm.
+ * Checks that BFD sessions do not flap while each speaker's main thread is blocked for 300 ms per second and other
+ * processes keep all CPUs busy. Covers SCHED_FIFO at 50 ms × 3, normal scheduling at 300 ms × 3, and the latter under a
+ * CPU quota. Its argument is a `CalmPlan` and it prints a `Calm`, both as JSON.
  */
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -20,21 +21,21 @@ import { occupied } from './failover-busy.ts'
 export type CalmPlan = Readonly<{
   launcher: string
   seconds: number
-  /** A command that limits what follows it, for the one with a quota. */
+  /** Command prefix that applies the CPU quota to the speaker named `quota`. */
   within: readonly string[]
 }>
 
-/** How often a session ended, on our side and on the router's, by the name of the node. */
+/** Number of BFD session failures per node name, summed over the speaker and the router. */
 export type Calm = Readonly<Record<(typeof NODES)[number], number>>
 
-/** As bfdd tells of its sessions in JSON. */
+/** A BFD session in the JSON output of FRR's bfdd. */
 type FrrSession = Readonly<{ id: number; 'remote-id': number }>
 type FrrCounters = Readonly<{ 'session-down': number }>
 
 const NODES = ['fifo', 'plain', 'quota'] as const
 const INTERVALS_MS = { fifo: 50, plain: 300, quota: 300 }
 const BLOCKED_MS = 300
-/** Of the fields after the name. */
+/** Index of the scheduling policy in /proc/PID/stat, counted from the field after the command name. */
 const POLICY = 38
 const SCHED_FIFO = '1'
 
@@ -66,7 +67,7 @@ scene.write('all', [
 async function startRouter(name: (typeof NODES)[number]): Promise<Router> {
   const ends = { address: scene.ipv4(name), localAddress: scene.ipv4(`router-${name}`) }
   const router = await stage.router('frr', `router-${name}`, [nodeAt(ends, { bfd: theirs(INTERVALS_MS[name]) })])
-  // A router is a machine of its own; here it has to stand out against the busy processes.
+  // A real router has dedicated CPUs. Here it needs real-time priority to compete with the busy processes.
   await giveRealTime(router)
   return router
 }
@@ -78,7 +79,7 @@ for (const name of NODES) {
   assert.equal(hasRealTime(speaker.pid), name === 'fifo', `${name}: whether a thread has SCHED_FIFO`)
 }
 
-/** Whether a thread of the process has SCHED_FIFO, by proc(5). */
+/** Reports whether any thread of the process uses SCHED_FIFO (see proc(5)). */
 function hasRealTime(pid: number): boolean {
   return readdirSync(`/proc/${pid}/task`).some((thread) => {
     const stat = readFileSync(`/proc/${pid}/task/${thread}/stat`, 'utf8')
@@ -86,7 +87,7 @@ function hasRealTime(pid: number): boolean {
   })
 }
 
-/** Our side of the node's session and the router's, once both are up. */
+/** Waits until the node's BFD session is up at both ends, and returns the counters of the speaker and of the router. */
 async function sides(index: number): Promise<readonly Side[]> {
   const [name, router] = [NODES[index], routers[index]]
   assert(name && router instanceof Frr)
@@ -99,7 +100,10 @@ async function sides(index: number): Promise<readonly Side[]> {
   const sessions: readonly FrrSession[] = JSON.parse(await router.ask('bfdd', 'show bfd peers json'))
   const counters: readonly FrrCounters[] = JSON.parse(await router.ask('bfdd', 'show bfd peers counters json'))
   const [[ours], [session], [counter]] = [bfd, sessions, counters]
-  assert(ours && session && counter && bfd.length + sessions.length + counters.length === 3, `${name}: not one session`)
+  assert(
+    ours && session && counter && bfd.length + sessions.length + counters.length === 3,
+    `${name}: expected exactly one BFD session`,
+  )
   return [
     { id: session['remote-id'], downs: ours.downEvents },
     { id: session.id, downs: counter['session-down'] },

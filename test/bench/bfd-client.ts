@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Asks for a page again and again, each time on a new connection, and prints of each request when it began, in
- * milliseconds since 1970, and whether there was an answer. Its arguments are the URL and the interval in milliseconds.
+ * Repeatedly requests a URL, each time on a new connection. For each request it prints the start time in milliseconds
+ * since the Unix epoch and whether it succeeded. The arguments are the URL and the interval in milliseconds.
  */
 import http from 'node:http'
 
@@ -14,7 +14,7 @@ function ask(): void {
   const request = http.get(url, { agent: false }, (response) => {
     response.resume().on('end', () => finish(response.statusCode === 200))
   })
-  const timer = setTimeout(() => request.destroy(new Error('no answer')), PATIENCE_MS)
+  const timer = setTimeout(() => request.destroy(new Error('request timed out')), PATIENCE_MS)
   const finish = (isAnswered: boolean): void => {
     clearTimeout(timer)
     tell(isAnswered)

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * One speaker with many sessions to one FRR, each in a subnet of its own on one of two links: processor time of our process, and
- * when its packets reach the router's interface. Its argument is a CrowdPlan; prints a Crowd.
+ * Runs one speaker with many BFD sessions to one FRR, each in a separate subnet on one of two links. Measures the
+ * speaker's CPU time and the intervals at which its packets reach the router. Its argument is a `CrowdPlan` and it
+ * prints a `Crowd`, both as JSON.
  */
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -13,16 +14,19 @@ import { BfdStage, giveRealTime } from './bfd-stage.ts'
 export type CrowdPlan = Readonly<{ launcher: string; sessions: number; intervalMs: number; seconds: number }>
 
 export type Crowd = Readonly<{
-  /** 1 is all of one core. */
+  /** CPU usage, where 1 is one full core. */
   cores: number
-  /** Between two packets of a session, as they arrive, in milliseconds; the number of those beyond RFC 5880 §6.8.7. */
+  /**
+   * Intervals between received packets of a session in milliseconds, and the number outside the range of RFC 5880
+   * §6.8.7.
+   */
   intervals: Readonly<{ count: number; shortest: number; mean: number; longest: number; beyond: number }>
   downs: number
 }>
 
-/** proc(5): clock ticks a second, the same on every Linux that Node runs on. */
+/** Clock ticks per second in proc(5), which is the same on every Linux that Node.js supports. */
 const TICKS = 100
-/** `tcpdump -tt -i any`: seconds, the interface, the direction, and the sender's address. */
+/** Matches a line of `tcpdump -tt -i any`: timestamp in seconds, interface, direction and source address. */
 const PACKET = /^(\d+\.\d+) \S+ +In +IP (\S+)\.\d+ > /
 
 const { launcher, sessions, intervalMs, seconds }: CrowdPlan = JSON.parse(process.argv[2] ?? '')
@@ -34,7 +38,10 @@ const ends = Array.from({ length: sessions }, (_, index) => ({
   theirs: `10.7.${index + 1}.2`,
 }))
 
-/** A link's addresses are looked at up to a number, which is less than there are here. */
+/**
+ * Two links are needed, because only a limited number of addresses per link is read, and that limit is below the
+ * session count.
+ */
 const LINKS = ['eth0', 'second']
 
 async function give(host: string, own: (end: (typeof ends)[number]) => string): Promise<void> {
@@ -58,9 +65,9 @@ const neighbors = ends.map((end) =>
 await giveRealTime(await stage.router('frr', 'router', neighbors))
 const speaker = await stage.speaker('node', { launcher, isRealTime: true })
 await stage.allUp('node', sessions)
-await sleep(3000) // until nothing of the start is left to do
+await sleep(3000) // Wait for startup work to finish.
 
-/** Seconds of processor time that the process has had. */
+/** Returns the CPU time that the speaker has used so far, in seconds. */
 function processorS(): number {
   const stat = readFileSync(`/proc/${speaker.pid}/stat`, 'utf8')
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
@@ -93,7 +100,8 @@ function intervalsOf(text: string): readonly number[] {
 
 const downsBefore = await downsSoFar()
 const [beforeS, startedMs] = [processorS(), performance.now()]
-// Who sends over a pair of veth does the receiver's work up to its socket, so nobody else listens there meanwhile.
+// On a veth pair the sender also runs the receive path up to the socket, so do not capture packets while measuring CPU
+// time.
 await sleep(seconds * 1000)
 const cores = ((processorS() - beforeS) * 1000) / (performance.now() - startedMs)
 const text = await capture()

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A router is cut off, again and again, with two of FRR and two of BIRD: how long until our speaker has closed its
- * session, and until the router's kernel has no route any more. Its argument is a DownPlan; prints Downs.
+ * Repeatedly disconnects one of four routers (two FRR, two BIRD). Measures the time until the speaker has closed its
+ * session and until the route is gone from the router's kernel. Its argument is a `DownPlan` and it prints a `Downs`,
+ * both as JSON.
  */
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -15,12 +16,12 @@ import { eventually } from '../interop/bgp-scene.ts'
 import { BfdStage } from './bfd-stage.ts'
 
 export type DownPlan = Readonly<{ launcher: string; rounds: number; intervalMs: number }>
-/** Milliseconds of each round. */
+/** Failure detection times in milliseconds, one per round, at the speaker and at the router. */
 export type Times = Readonly<{ ours: readonly number[]; theirs: readonly number[] }>
 export type Downs = Readonly<{
-  /** The router's link goes down, of which its kernel knows at once. */
+  /** The router's link goes down, which its kernel detects immediately. */
   link: Times
-  /** Nothing comes through any more while all links stay up, which BFD alone can notice in time. */
+  /** All packets are dropped while the links stay up, which only BFD detects in time. */
   silence: Times
 }>
 
@@ -32,7 +33,7 @@ const ROUTERS: readonly (readonly [string, Kind])[] = [
 ]
 const ADDRESS = '198.51.100.1'
 const TO_KERNEL = ['protocol kernel {', '  ipv4 { export all; };', '}']
-/** As /proc/net/route has it. */
+/** The address in the format of /proc/net/route. */
 const ADDRESS_HEX = ADDRESS.split('.')
   .toReversed()
   .map((part) => Number(part).toString(16).padStart(2, '0'))
@@ -42,7 +43,9 @@ const ADDRESS_HEX = ADDRESS.split('.')
 const { launcher, rounds, intervalMs }: DownPlan = JSON.parse(process.argv[2] ?? '')
 const stage = await BfdStage.build(['node', ...ROUTERS.map(([name]) => name)])
 const { scene } = stage
-/** A process in each router's network: the kernel shows its routes there, and a look at them costs no other process. */
+/**
+ * One process in each router's network namespace, so that its routes can be read from /proc without spawning a command.
+ */
 const inside = new Map<string, Program>()
 
 async function startRouter([name, kind]: readonly [string, Kind]): Promise<Router> {
@@ -72,13 +75,14 @@ function hasRoute(name: string): boolean {
 async function isReady(name: string): Promise<true | undefined> {
   const before = await ourPeer('node', name)
   if (!isUp(before) || !hasRoute(name)) return undefined
-  // Right after BGP is up, silence may mean that the router replaces its BFD session, and takes longer to judge.
+  // Right after BGP comes up, missing packets may mean that the router is replacing its BFD session, so detection takes
+  // longer.
   await sleep(2 * intervalMs)
   const now = await ourPeer('node', name)
   return isUp(now) && now.bfd?.counters.controlIn !== before.bfd?.counters.controlIn ? true : undefined
 }
 
-/** How a router is cut off, with the moment right before, and joined again. */
+/** Functions that disconnect and reconnect a router. Each returns the time just before the change. */
 type Cut = Readonly<{ apart: (name: string) => number; together: (name: string) => number }>
 
 const CUTS: Readonly<Record<keyof Downs, Cut>> = {

@@ -1,13 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How often BFD sessions ended between two looks at their sides. */
+/** Counts BFD session failures between two samples of an endpoint's counters. */
 
-/** One side of a session: its discriminator there, and how often it went down, as that side counts. */
+/**
+ * Counters of one endpoint of a BFD session: its local discriminator and the number of times that the session went
+ * down.
+ */
 export type Side = Readonly<{ id: number; downs: number }>
 
-/** Endings of the same side from one look to the next; throws where it counts fewer than before, or does not count. */
+/**
+ * Returns the number of session failures between two samples of one endpoint. Throws if the counter decreased or is
+ * missing.
+ */
 export function endings(before: Side, after: Side): number {
-  // Another session than before: that one has ended, and this one began to count at 0.
+  // A new discriminator means that the old session failed and the new one started counting at 0.
   const count = after.id === before.id ? after.downs - before.downs : after.downs + 1
-  if (!(count >= 0)) throw new Error(`${before.downs} endings, then ${after.downs}, of the same session ${after.id}`)
+  if (!(count >= 0))
+    throw new Error(`down counter changed from ${before.downs} to ${after.downs} in the same session ${after.id}`)
   return count
 }

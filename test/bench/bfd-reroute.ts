@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Two nodes announce an address, a router (FRR) spreads a client's requests over both, and one of them dies: its link is
- * down and its processes are killed. How long until the last request that gets lost, as the client counts. Its argument
- * is a ReroutePlan; prints a list of milliseconds.
+ * Two nodes announce an address, an FRR router spreads a client's requests over both with ECMP, and one node fails: its
+ * link goes down and its processes are killed. Measures the time until the last request that the client loses. Its
+ * argument is a `ReroutePlan` and it prints a list of milliseconds, both as JSON.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Program } from '../../lab/program.ts'
@@ -18,7 +18,7 @@ const ADDRESS = '198.51.100.1'
 const [CLIENT, GATEWAY] = ['10.9.1.2', '10.9.1.1']
 const BACKENDS = new URL('../../lab/backends.ts', import.meta.url).pathname
 const ASK_EVERY_MS = 10
-/** Without BFD the router would wait for the hold time. */
+/** How long the client runs after the failure. Without BFD the router would wait for the BGP hold time. */
 const WATCHED_MS = 4000
 
 const { launcher, rounds, intervalMs }: ReroutePlan = JSON.parse(process.argv[2] ?? '')
@@ -64,7 +64,7 @@ scene.write('all', [
 ])
 await Promise.all(NODES.map(startNode))
 
-/** The router spreads over all nodes, and watches them. */
+/** Waits until BGP and BFD are up on all nodes and the router has a next hop for each. */
 async function allCarry(): Promise<void> {
   await Promise.all(NODES.map((name) => stage.allUp(name, 1)))
   await eventually(
@@ -76,7 +76,7 @@ async function allCarry(): Promise<void> {
   )
 }
 
-/** Requests that began since a moment and were lost: when the last one began. */
+/** Returns the start time of the last failed request since `sinceMs`, or undefined if none failed. */
 function lastLostMs(client: Program, sinceMs: number): number | undefined {
   const lost = scene
     .logOf(client)
@@ -101,7 +101,7 @@ for (let round = 0; round < rounds; round++) {
   await sleep(WATCHED_MS)
   client.signal('SIGKILL')
   await client.ended()
-  // None lost is no measurement: half of all requests were the dead node's.
+  // Half of all requests went to the failed node, so a round without losses is invalid (NaN).
   found.push((lastLostMs(client, atMs) ?? Number.NaN) - atMs)
   stage.setCables([name], 'up')
   await startNode(name)

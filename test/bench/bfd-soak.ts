@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A part of `make soak`: BFD sessions of speakers whose main thread is busy, beside busy processes, for ten minutes
- * (SOAK_BUSY_SECONDS). Exit status 1 if one of them ended.
+ * BFD soak test, part of `make soak`. Runs BFD sessions for ten minutes (SOAK_BUSY_SECONDS) while the speakers' main
+ * threads and all CPUs are busy. Exits with status 1 if any session went down.
  */
 import { Quota } from '../../lab/cluster/quota.ts'
 import { measured } from './bfd.bench.ts'
@@ -16,5 +16,5 @@ const limitMs = seconds * 1000 + 120_000
 const plan: CalmPlan = { launcher, seconds, within }
 const ended: Calm = JSON.parse(await measured('bfd-calm.ts', plan, limitMs))
 const counts = Object.entries(ended).map(([name, count]) => `${name} ${count}`)
-process.stdout.write(`${seconds} s of BFD beside busy processes, sessions that ended: ${counts.join(', ')}\n`)
+process.stdout.write(`${seconds} s of BFD under CPU load, session failures: ${counts.join(', ')}\n`)
 if (Object.values(ended).some((count) => count !== 0)) process.exitCode = 1

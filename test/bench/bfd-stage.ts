@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Nodes with a speaker and routers on one switch, for the measuring processes of bfd.bench.ts. */
+/** Testbed with speakers and routers on one bridge, for the worker processes of bfd.bench.ts. */
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -15,19 +15,22 @@ import { BgpScene, eventually } from '../interop/bgp-scene.ts'
 
 const READY_MS = 60_000
 const PATIENCE_MS = 60_000
-/** As the manifests have it; CAP_SYS_NICE is what SCHED_FIFO takes. */
+/** Capability sets as in the manifests. SCHED_FIFO requires CAP_SYS_NICE. */
 const RIGHTS = { plain: '-all,+net_raw', realTime: '-all,+net_raw,+sys_nice' }
 
-/** States of a port of the switch, by bridge(8): it drops all frames of both directions while its link stays up, or takes them. */
+/**
+ * Bridge port states of bridge(8). State 0 drops all frames in both directions while the link stays up, and state 3
+ * forwards them.
+ */
 const PORTS = { silent: 0, heard: 3 }
 
 export type SpeakerPlan = Readonly<{
   launcher: string
-  /** Its BFD thread has SCHED_FIFO. */
+  /** If true, the speaker's BFD thread uses SCHED_FIFO. */
   isRealTime?: boolean
-  /** The main thread stands still for so many milliseconds of each second. */
+  /** Milliseconds of every second for which the main thread is blocked. */
   blockedMs?: number
-  /** A command that limits what follows it. It does not run in the node's namespaces. */
+  /** Command prefix that applies resource limits. It runs outside the node's namespaces. */
   within?: readonly string[]
 }>
 
@@ -38,23 +41,23 @@ export class BfdStage {
   readonly #ports: ChildProcess
   readonly #speakers: Program[] = []
 
-  /** `build` makes one. */
+  /** Use `build` instead of calling the constructor. */
   constructor(scene: BgpScene, end: () => Promise<void>) {
     this.scene = scene
     this.#end = end
-    // Standing by, so that a cable is pulled when it is said and not when a program has started.
+    // Start the commands in advance, so that process startup does not delay a link change.
     this.#cables = batch('ip')
     this.#ports = batch('bridge')
   }
 
-  /** In the sandbox that this process is the script of. */
+  /** Creates the testbed in the sandbox in which this process runs. */
   static async build(names: readonly string[]): Promise<BfdStage> {
     const ends: (() => Promise<void>)[] = []
     const scene = await BgpScene.build(names, (end) => ends.push(end))
     return new BfdStage(scene, async () => void (await Promise.all(ends.map((end) => end()))))
   }
 
-  /** Starts the node's speaker; resolves when it is ready. */
+  /** Starts the node's speaker and waits until it is ready. */
   async speaker(node: string, plan: SpeakerPlan): Promise<Program> {
     const { launcher, isRealTime = false, blockedMs = 0, within = [] } = plan
     const rights = isRealTime ? RIGHTS.realTime : RIGHTS.plain
@@ -70,7 +73,7 @@ export class BfdStage {
     return program
   }
 
-  /** Starts a router with these neighbours. */
+  /** Starts a router with the given BGP neighbors. */
   async router(
     kind: Kind,
     name: string,
@@ -82,7 +85,7 @@ export class BfdStage {
     return router
   }
 
-  /** Waits until all sessions of the node are up, BFD and BGP. */
+  /** Waits until the node has `count` sessions, all with BFD and BGP up. */
   async allUp(node: string, count: number): Promise<readonly OurPeer[]> {
     let seen: readonly OurPeer[] = []
     return await eventually(
@@ -96,26 +99,29 @@ export class BfdStage {
     )
   }
 
-  /** Pulls the cables of these hosts, or plugs them in, now; the moment right before. */
+  /** Sets the links of these hosts up or down immediately. Returns the time just before the change. */
   setCables(names: readonly string[], state: 'up' | 'down'): number {
     const atMs = Date.now()
     this.#cables.stdin?.write(names.map((name) => `link set ${name} ${state}\n`).join(''))
     return atMs
   }
 
-  /** Lets nothing through to this host and from it, or all again, now, though its link stays up; the moment right before. */
+  /**
+   * Blocks or unblocks all traffic of a host immediately, while its link stays up. Returns the time just before the
+   * change.
+   */
   setPort(name: string, state: keyof typeof PORTS): number {
     const atMs = Date.now()
     this.#ports.stdin?.write(`link set dev ${name} state ${PORTS[state]}\n`)
     return atMs
   }
 
-  /** Of a program started here. */
+  /** Returns the log of a process that this testbed started. */
   logOf(program: Program): string {
     return this.scene.logOf(program)
   }
 
-  /** Prints the result, and ends all. */
+  /** Stops all processes and prints the result as JSON. */
   async finish(result: unknown): Promise<void> {
     this.#cables.stdin?.end()
     this.#ports.stdin?.end()
@@ -136,7 +142,7 @@ function batch(command: 'ip' | 'bridge'): ChildProcess {
   return spawn(command, ['-batch', '-'], { env: { ...process.env, PATH: SEARCH_PATH }, stdio: ['pipe', 2, 2] })
 }
 
-/** A machine of its own would not keep the router waiting. */
+/** Gives FRR's bfdd real-time priority, because a real router does not compete with the nodes for CPU time. */
 export async function giveRealTime(router: Router): Promise<void> {
   assert(router instanceof Frr)
   const pid = readFileSync(`/run/routers/${router.host.name}/bfdd.pid`, 'utf8').trim()

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * BFD with routers of others: how soon a failure is noticed on both sides, that a busy machine is no failure, and what
- * many sessions cost. Routers have their own way to the processor, as machines of their own would.
+ * Benchmarks BFD against third-party routers: failure detection time at both ends, stability under CPU load, and the
+ * cost of many sessions. The routers get real-time priority, as if they ran on separate machines.
  */
 import { join } from 'node:path'
 import { Quota } from '../../lab/cluster/quota.ts'
@@ -17,12 +17,12 @@ import type { Figure } from './figure.ts'
 const LIMIT_MS = 300_000
 const SMALL = { cores: 0.2, memoryBytes: 128 * 2 ** 20 }
 const CALM_S = forExtent({ test: 20, bench: 60, record: 60 })
-/** All of them have to be in time; each of four routers has its turn. */
+/** Every round must meet the threshold. The rounds rotate through four routers. */
 const DOWN_ROUNDS = forExtent({ test: 8, bench: 20, record: 20 })
 const REROUTE_ROUNDS = forExtent({ test: 2, bench: 3, record: 10 })
 const CROWD_S = forExtent({ test: 10, bench: 10, record: 60 })
 
-/** Runs a script beside this file in a sandbox of its own; resolves to what it prints, a result in JSON. */
+/** Runs a script of this directory in a new sandbox and returns its output, a JSON result. */
 export async function measured(script: string, plan: object, limitMs = LIMIT_MS): Promise<string> {
   return await runScript([join(import.meta.dirname, script), JSON.stringify(plan)], limitMs)
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the Rib costs: memory of a Service, and the time of a changed one among few and among many. */
+/** Measures the BGP RIB: memory per Service, and the time to update one Service in a small and in a large table. */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { Rib } from '../../src/bgp/rib.ts'
@@ -30,7 +30,7 @@ export function bench(): Promise<readonly Figure[]> {
   ])
 }
 
-/** All four peers know all Services. */
+/** Returns a RIB in which the routes of all Services have been sent to all four peers. */
 function filled(services: number): Rib {
   const rib = new Rib()
   for (const peer of PEERS) rib.establish(peer, EGRESS)
@@ -53,7 +53,10 @@ function routesOf(service: number, version: number): readonly PeerRoute[] {
   return PEERS.map((peer) => ({ peer, route }))
 }
 
-/** The mean over many changes: each gives another Service other communities, and the next one gives them back. */
+/**
+ * Returns the mean CPU milliseconds per change. Changes alternate between modifying a Service's communities and
+ * restoring them.
+ */
 function changeMs(services: number): number {
   const rib = filled(services)
   const changes = Array.from({ length: CHANGES }, (_, at) => {
@@ -68,7 +71,7 @@ function changeMs(services: number): number {
   return (cpuMs() - beganMs) / CHANGES
 }
 
-/** Of this thread, so that neighbours do not count. */
+/** Returns the CPU time of this thread in milliseconds, which other processes do not affect. */
 function cpuMs(): number {
   const { user, system } = process.threadCpuUsage()
   return (user + system) / 1000
@@ -78,11 +81,11 @@ setFlagsFromString('--expose-gc')
 const collect: () => void = runInNewContext('gc')
 
 function bytesOfOne(): number {
-  filled(KEPT) // what is compiled stays, and does not count
+  filled(KEPT) // Warm up, so that compiled code is not included in the measurement.
   const before = heapBytes()
   const rib = filled(KEPT)
   const bytes = heapBytes() - before
-  if (rib.counts(PEERS[0] ?? '').sent !== KEPT) throw new Error('the Rib has not told all')
+  if (rib.counts(PEERS[0] ?? '').sent !== KEPT) throw new Error('the RIB has not sent all routes')
   return bytes / KEPT
 }
 

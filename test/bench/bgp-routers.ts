@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The routers of the BGP benches that are not ours, and what all of them are told. */
+/** Configures and starts the third-party routers (BIRD and gobgpd) of the BGP benchmarks. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Host, HostPlan } from '../../lab/host.ts'
@@ -16,7 +16,10 @@ export type Sender = (typeof SENDERS)[number]
 export const ADDRESSES: Readonly<Record<Sender, string>> = { ours: '10.66.0.2', gobgp: '10.66.0.3', bird: '10.66.0.4' }
 const ASNS: Readonly<Record<Sender, number>> = { ours: 64_501, gobgp: 64_503, bird: 64_504 }
 const BGP_PORT = 179
-/** Of the router, for several sessions with one speaker. BIRD has one with each address and port of a neighbour. */
+/**
+ * Additional router ports for multiple sessions with one speaker. BIRD allows one session per neighbor address and
+ * port.
+ */
 export const MORE_PORTS = [1791, 1792, 1793, 1794]
 export const PATIENCE_MS = 60_000
 
@@ -29,12 +32,15 @@ export const PLANS: readonly HostPlan[] = ['router', ...SENDERS].map((name, at) 
   settings: {},
 }))
 
-/** What our speaker is told of the router. */
+/** Returns the peer configuration with which the speaker under test connects to the router. */
 export function routerAs(name: string, port = BGP_PORT): Peer {
   return { name, to: { address: ROUTER, port }, localAsn: ASNS.ours, remoteAs: ROUTER_AS, routerId: 0x0a42_0002 }
 }
 
-/** Two BIRDs: the router, whose control is answered, and one that has the table and sends it. */
+/**
+ * Starts two BIRD instances: the receiving router, whose control connection is returned, and a sender that has the full
+ * table.
+ */
 export async function startRouters(at: (host: string) => Host, directory: string): Promise<BirdControl> {
   const sender = await startBird(at('bird'), directory, senderConfig())
   sender.close()
@@ -57,7 +63,7 @@ function routerConfig(): string {
   ]
   return [
     ...birdHead(ROUTER),
-    // A table for each: what one sends is not compared with what others do.
+    // Each session has a separate table, so that routes of different senders are not compared.
     ...sessions.map(({ name, port, sender }) =>
       [
         `ipv4 table t_${name};`,
@@ -84,7 +90,7 @@ function birdHead(routerId: string): string[] {
   return ['log stderr all;', `router id ${routerId};`, 'timeformat protocol iso long ms;', 'protocol device { }']
 }
 
-/** With its table, before a session may begin. */
+/** Starts gobgpd and loads the full table before any session comes up. */
 export async function startGobgp(host: Host, directory: string): Promise<void> {
   const [config, dump] = [join(directory, 'gobgpd.json'), join(directory, 'table.mrt')]
   const neighbor = {
@@ -103,8 +109,8 @@ export async function startGobgp(host: Host, directory: string): Promise<void> {
       () => true,
       () => undefined,
     )
-  await until(answers, () => `gobgpd does not answer: ${program.describe()}`, PATIENCE_MS)
+  await until(answers, () => `gobgpd does not respond: ${program.describe()}`, PATIENCE_MS)
   await host.run(['gobgp', 'mrt', 'inject', 'global', dump])
   const summary = await host.run(['gobgp', 'global', 'rib', 'summary'])
-  if (!summary.includes(`Path: ${PREFIXES}`)) throw new Error(`gobgpd has not got the whole table: ${summary}`)
+  if (!summary.includes(`Path: ${PREFIXES}`)) throw new Error(`gobgpd did not load the whole table: ${summary}`)
 }

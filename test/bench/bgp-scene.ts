@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The measuring process of bgp.bench.ts, in a sandbox. Prints what it measured as JSON. */
+/** Worker process of bgp.bench.ts, which runs in a sandbox. Prints its measurements as JSON. */
 import assert from 'node:assert/strict'
 import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
 import { MORE_PORTS, routerAs, SENDERS, type Sender } from './bgp-routers.ts'
@@ -8,27 +8,31 @@ import { PREFIXES } from './bgp-table.ts'
 
 const ROUNDS = Number(process.argv[2] ?? 5)
 const SERVICES = 1000
-/** A /24 around each 256 of them. */
+/** One host route per Service, plus one /24 aggregate per 256 Services. */
 const CHURNED = SERVICES + Math.ceil(SERVICES / 256)
 /**
- * BIRD computes the start of a session from two clocks that it reads one after the other, so a busy BIRD shows the same
- * session a few milliseconds later. A session that ended is up again after its error wait time, 1 s, at the earliest.
+ * BIRD computes the start time of a session from two clocks that it reads one after the other, so a busy BIRD reports a
+ * time a few milliseconds later. A session that was reset comes up again after its error wait time of 1 s at the
+ * earliest.
  */
 const OTHER_SESSION_MS = 500
 
-/** Of each round, until the router had the whole table. */
+/** Results of the BGP benchmark. Times are per round and end when the router has the full table. */
 export type Measured = Readonly<{
-  /** From a session's being up, for a table that was there before. */
+  /** Milliseconds from session establishment, for a table that the sender already had. */
   fullMs: Readonly<Record<Sender, readonly number[]>>
   bytes: Readonly<Record<Sender, number>>
-  /** Our speaker again, its session up, from the moment when it is told of all Services. */
+  /** Milliseconds from passing all Services to the speaker under test, with its session already established. */
   setMs: readonly number[]
-  /** While Services came and went: sessions that ended, and prefixes announced or withdrawn without need, of 4 peers. */
+  /** Session resets and redundantly announced or withdrawn prefixes during Service churn, summed over 4 peers. */
   resets: number
   needless: number
 }>
 
-/** Lets a session come up. Ours is a new one each time: one that has ended waits, longer each time, before it dials. */
+/**
+ * Brings up a session. The speaker under test gets a new session each time, because a closed session reconnects with
+ * increasing backoff.
+ */
 async function open(stage: BgpStage, sender: Sender): Promise<Seen> {
   await stage.enable(sender)
   if (sender === 'ours') {
@@ -69,7 +73,7 @@ async function churn(stage: BgpStage): Promise<Pick<Measured, 'resets' | 'needle
   for (const name of names) before.push(await stage.seen(name, ({ isUp }) => isUp, 'the session'))
   await stage.tell({ type: 'create', from: 0, to: SERVICES })
   for (const name of names) await stage.seen(name, ({ imported }) => imported === CHURNED, 'all Services')
-  await stage.tell({ type: 'create', from: 0, to: SERVICES }) // nothing new
+  await stage.tell({ type: 'create', from: 0, to: SERVICES }) // Repeating the request must not send anything.
   await stage.tell({ type: 'delete', from: 0, to: SERVICES })
   for (const name of names) await stage.seen(name, ({ imported }) => imported === 0, 'no Service')
   const after: Seen[] = []
@@ -80,7 +84,7 @@ async function churn(stage: BgpStage): Promise<Pick<Measured, 'resets' | 'needle
 }
 
 const directory = sandboxDirectory()
-assert(directory, 'this is run in a sandbox')
+assert(directory, 'this script must run in a sandbox')
 await settleIn()
 const stage = await BgpStage.build(directory)
 await stage.tell({ type: 'configure', peers: [routerAs('router')] })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Our speaker in a process of its own, as the BGP benches drive it by messages; each is answered with its `id`. */
+/**
+ * Runs the BGP speaker under test in a separate process that the BGP benchmarks control by IPC. Each response carries
+ * the `id` of its request.
+ */
 import type { PeerSetup } from '../../src/bgp/peer-setup.ts'
 import type { PeerRoute } from '../../src/bgp/rib-offers.ts'
 import type { Route } from '../../src/bgp/route.ts'
@@ -14,12 +17,18 @@ export type Peer = Readonly<{ name: string; to: SocketAddress; localAsn: number;
 
 export type Order =
   | Readonly<{ type: 'configure'; peers: readonly Peer[] }>
-  /** Services `from` to below `to`, each with a host route for all peers, all in one turn of the loop. */
+  /**
+   * Sets or removes the Services `from` (inclusive) to `to` (exclusive) in one event loop iteration, each with a host
+   * route for all peers.
+   */
   | Readonly<{ type: 'set' | 'remove'; from: number; to: number }>
-  /** One Service each turn, told twice, and each with the /24 around it, which its neighbours announce, too. */
+  /**
+   * Creates or deletes one Service per event loop iteration. Each is applied twice, and also has the /24 aggregate that
+   * it shares with adjacent Services.
+   */
   | Readonly<{ type: 'create' | 'delete'; from: number; to: number }>
 
-/** `events` since the answer before: sessions that went up or down. */
+/** Response to a command. `events` lists the sessions that went up or down since the previous response. */
 export type Told = Readonly<{ id: number; beganMs: number; events: readonly string[] }>
 
 let peers: readonly Peer[] = []
@@ -54,7 +63,7 @@ function toAll(...some: readonly Route[]): PeerRoute[] {
   return some.flatMap((route) => peers.map(({ name }) => ({ peer: name, route })))
 }
 
-/** The prefix around a host route, the same for all that it covers. */
+/** Returns the /24 aggregate of a host route, which is identical for all host routes that it covers. */
 function aggregateOf({ prefix: { family, first } }: Route): Route {
   const [path] = all
   if (!path) throw new RangeError('there are no routes')

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A router (BIRD) and three that hand it routes, each on a host of its own: our speaker, gobgpd, and another BIRD. */
+/**
+ * Testbed with one receiving router (BIRD) and three senders on separate hosts: the speaker under test, gobgpd and a
+ * second BIRD.
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -11,16 +14,16 @@ import { ADDRESSES, PATIENCE_MS, PLANS, type Sender, startGobgp, startRouters } 
 import type { Order, Told } from './bgp-sender.ts'
 import type { BirdControl } from './bird-control.ts'
 
-/** BIRD answers between two of its other works, which a question now and then does not slow down. */
+/** BIRD serves control requests between its other tasks, so occasional polling does not slow it down. */
 const POLL_MS = 2
 
-/** What BIRD says of a session. */
+/** State and counters of a BGP session, as reported by BIRD. */
 export type Seen = Readonly<{
   isUp: boolean
-  /** Since when it is in this state, in milliseconds since 1970. */
+  /** Time of the last state change in milliseconds since the Unix epoch. */
   sinceMs: number
   imported: number
-  /** Prefixes that were announced and withdrawn, in this session, with or without effect. */
+  /** Numbers of prefixes announced and withdrawn in this session, including redundant ones. */
   updates: number
   withdraws: number
 }>
@@ -31,14 +34,14 @@ export class BgpStage {
   readonly #ours: ChildProcess
   #questions = 0
 
-  /** `build` makes one. */
+  /** Use `build` instead of calling the constructor. */
   constructor(hosts: ReadonlyMap<string, Host>, control: BirdControl, ours: ChildProcess) {
     this.#hosts = hosts
     this.#control = control
     this.#ours = ours
   }
 
-  /** In the sandbox that this process is the script of. */
+  /** Creates the testbed in the sandbox in which this process runs. */
   static async build(directory: string): Promise<BgpStage> {
     const hosts = new Map((await buildNetwork(PLANS)).map((host) => [host.name, host]))
     const at = (name: string): Host => hosts.get(name) ?? missing(name)
@@ -47,7 +50,10 @@ export class BgpStage {
     return new BgpStage(hosts, control, await startOurs())
   }
 
-  /** Tells our speaker something; resolves when it is done, with the moment when it began. */
+  /**
+   * Sends a command to the speaker under test. Resolves on completion with a response that has the command's start
+   * time.
+   */
   async tell(order: Order): Promise<Told> {
     const id = this.#questions++
     const { promise, resolve } = Promise.withResolvers<Told>()
@@ -61,7 +67,7 @@ export class BgpStage {
     return await promise
   }
 
-  /** Lets a session of the router's come up, or ends it and waits until nothing is left of its routes. */
+  /** Enables a session on the router. `disable` closes it and waits until all its routes are removed. */
   async enable(session: string): Promise<void> {
     await this.#control.ask(`enable s_${session}`)
   }
@@ -72,15 +78,15 @@ export class BgpStage {
       const answer = await this.#control.ask(`show route table t_${session} count`)
       return / for 0 networks /.test(answer) || undefined
     }
-    await until(isEmpty, () => `routes of ${session} stay`, PATIENCE_MS)
+    await until(isEmpty, () => `routes of ${session} were not removed`, PATIENCE_MS)
   }
 
-  /** Of a session, as the router sees it. */
+  /** Returns the router's current state of a session. */
   async see(session: string): Promise<Seen> {
     return seenIn(await this.#control.ask(`show protocols all s_${session}`))
   }
 
-  /** Resolves with what is seen once it holds. */
+  /** Polls the session until `condition` holds and returns its state. Throws on timeout. */
   async seen(session: string, holds: (seen: Seen) => boolean, what: string): Promise<Seen> {
     const deadlineMs = Date.now() + PATIENCE_MS
     for (;;) {
@@ -91,7 +97,10 @@ export class BgpStage {
     }
   }
 
-  /** Bytes of BGP that the router has received from a sender since the session began; throws where it has no such session. */
+  /**
+   * Returns the bytes that the router has received on its TCP connection with the sender. Throws if there is no such
+   * connection.
+   */
   async receivedBytes(sender: Sender): Promise<number> {
     const host = this.#hosts.get('router') ?? missing('router')
     const text = await host.run(['ss', '-tinO', 'state', 'established', 'dst', ADDRESSES[sender]])

@@ -1,22 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One table of routes, many prefixes with few sets of attributes, in the form that each speaker of the BGP benches takes. */
+/**
+ * Generates one routing table, with many prefixes and few attribute sets, in the input format of each sender of the BGP
+ * benchmarks.
+ */
 import type { Route } from '../../src/bgp/route.ts'
 
 export const PREFIXES = 100_000
 const SETS = 10
 const COMMUNITY_AS = 65_000
-/** Apart from the first one of each set, so that every set has two communities and a large one. */
+/** Offset of the second community from the first. Every attribute set has two communities and one large community. */
 const SECOND = 100
 const LOST_AT_THE_END = 4096
 
 type Place = Readonly<{ address: number; set: number }>
 
-/** Host routes of 10.0.0.0/8 one after the other; neighbours differ in their attributes, as those of Services may. */
+/**
+ * Returns consecutive host routes in 10.0.0.0/8. Adjacent routes have different attributes, as those of Services may.
+ */
 function places(count: number): Place[] {
   return Array.from({ length: count }, (_, at) => ({ address: 0x0a00_0000 + at, set: at % SETS }))
 }
 
-/** As our Rib takes them. */
+/** Returns the first `count` routes of the table as input for the RIB. */
 export function routes(count: number): Route[] {
   const paths = Array.from({ length: SETS }, (_, set) => ({
     localPref: null,
@@ -32,7 +37,7 @@ export function routes(count: number): Route[] {
   })
 }
 
-/** As BIRD's configuration has them: a static protocol for each set. */
+/** Returns the table as BIRD configuration, with one static protocol per attribute set. */
 export function birdStatics(): string {
   const lines = Array.from({ length: SETS }, (): string[] => [])
   for (const { address, set } of places(PREFIXES)) lines[set]?.push(`route ${dotted(address)}/32 blackhole;`)
@@ -47,11 +52,11 @@ export function birdStatics(): string {
 }
 
 /**
- * As a dump of a table (MRT, RFC 6396 §4.3), which gobgp can hand to gobgpd. It loses some of what comes last, so the end
- * comes twice.
+ * Returns the table as an MRT dump (RFC 6396 §4.3) for `gobgp mrt inject`. That command loses some of the last entries,
+ * so they are repeated.
  */
 export function mrtDump(): Buffer {
-  // Collector, an empty name of the view, one peer: of type IPv4 with four octets of AS, its ID, address and AS.
+  // Collector ID, empty view name, and one peer: type (IPv4, 4-octet AS), BGP ID, address and AS.
   const peer = Buffer.from('0a000001 0000 0001 02 0a000001 0a000001 0000fde8'.replaceAll(' ', ''), 'hex')
   const attributes = Array.from({ length: SETS }, (_, set) => attributesOf(set))
   const entries = places(PREFIXES).map(({ address, set }, at) => {
@@ -60,9 +65,9 @@ export function mrtDump(): Buffer {
     let end = entry.writeUInt32BE(at)
     end = entry.writeUInt8(32, end)
     end = entry.writeUInt32BE(address, end)
-    end = entry.writeUInt16BE(1, end) // one path
-    end = entry.writeUInt16BE(0, end) // of the first peer
-    end = entry.writeUInt32BE(0, end) // since 1970
+    end = entry.writeUInt16BE(1, end) // Entry count.
+    end = entry.writeUInt16BE(0, end) // Peer index.
+    end = entry.writeUInt32BE(0, end) // Originated time.
     entry.writeUInt16BE(path.length, end)
     return mrtRecord(MRT.ribIpv4Unicast, Buffer.concat([entry, path]))
   })
@@ -79,7 +84,7 @@ function mrtRecord(subtype: number, body: Buffer): Buffer {
   return Buffer.concat([head, body])
 }
 
-/** ORIGIN igp, an empty AS_PATH, NEXT_HOP, and the communities (RFC 4271 §4.3, RFC 1997, RFC 8092). */
+/** Encodes ORIGIN IGP, an empty AS_PATH, NEXT_HOP and the communities (RFC 4271 §4.3, RFC 1997, RFC 8092). */
 function attributesOf(set: number): Buffer {
   const plain = Buffer.alloc(8)
   plain.writeUInt32BE(community(set))

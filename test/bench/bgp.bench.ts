@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * BGP beside others, on one machine in one run: how long a large table takes to a router (BIRD), how many bytes, and
- * what four routers hear while Services come and go. gobgpd has its table before its session begins; so has our speaker
- * in the first figure, while in the second its session is there first.
+ * Compares the BGP speaker with other implementations on one machine in one run: the time and bytes to send a large
+ * table to BIRD, and the updates that four peers receive during Service churn. gobgpd has its table before its session
+ * comes up. So does the speaker under test in the first measurement, whereas in the second its session comes up first.
  */
 import { join } from 'node:path'
 import { runScript } from '../lab/failover-sandbox.ts'
@@ -23,7 +23,7 @@ export async function bench(): Promise<readonly Figure[]> {
   return [
     { name: `${TABLE}, against gobgpd`, value: ours / theirs, unit: '', bound: 2, note: against(ours) },
     {
-      name: `${TABLE}, against gobgpd, from being told of the first`,
+      name: `${TABLE}, against gobgpd, with the session already up`,
       value: set / theirs,
       unit: '',
       bound: 2,
@@ -37,6 +37,6 @@ export async function bench(): Promise<readonly Figure[]> {
       note: `${bytes.ours} bytes against ${bytes.bird}; gobgpd's ${bytes.gobgp}`,
     },
     { name: `${CHURN}: sessions that ended`, value: resets, unit: '', bound: 0 },
-    { name: `${CHURN}: prefixes told without need`, value: needless, unit: '', bound: 0 },
+    { name: `${CHURN}: redundant prefixes sent`, value: needless, unit: '', bound: 0 },
   ]
 }

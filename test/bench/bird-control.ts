@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A conversation with BIRD by its control socket: an answer takes a fraction of what starting birdc does. */
+/** Client for BIRD's control socket. A request over the socket takes a fraction of the time needed to start birdc. */
 import { createConnection, type Socket } from 'node:net'
 
-/** The last line of an answer has a space behind its number. */
+/** The last line of a response has a space after its status code. */
 const ANSWERED = /^\d{4} .*\n/m
 
 export class BirdControl {
@@ -10,13 +10,13 @@ export class BirdControl {
   #text = ''
   #onAnswer: ((text: string) => void) | null = null
 
-  /** `open` makes one. */
+  /** Use `open` instead of calling the constructor. */
   constructor(socket: Socket) {
     this.#socket = socket
     socket.setEncoding('utf8').on('data', (text: string) => this.#take(text))
   }
 
-  /** Rejects where nobody listens at the path yet. */
+  /** Connects to the control socket and reads the greeting. Rejects if BIRD is not listening at `path` yet. */
   static async open(path: string): Promise<BirdControl> {
     const socket = createConnection(path)
     await new Promise<void>((resolve, reject) => {
@@ -28,7 +28,7 @@ export class BirdControl {
     return control
   }
 
-  /** What BIRD answers; one question at a time. */
+  /** Sends a command to BIRD and returns the response. Only one command may be in flight at a time. */
   async ask(question: string): Promise<string> {
     const answer = this.#answer()
     this.#socket.write(`${question}\n`)

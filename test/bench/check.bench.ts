@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a CI job waits for: the bundled `metallb check` on one object, and on 10,000 documents. */
+/**
+ * Measures the run time of the bundled `metallb check`, as a CI job would see it, for one object and for 10,000
+ * documents.
+ */
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -12,7 +15,7 @@ import { type Figure, median } from './figure.ts'
 const DOCUMENTS = 10_000
 const ROUNDS = forExtent({ test: 3, bench: 5, record: 5 })
 
-/** Milliseconds from the start of the process to its end. */
+/** Returns run times in milliseconds, from process start to exit. */
 export async function bench(): Promise<readonly Figure[]> {
   await bundle()
   const directory = mkdtempSync(join(tmpdir(), 'metallb-bench-'))
@@ -45,7 +48,7 @@ function timeToCheck(file: string, objects: number): number {
   const { stdout, status } = spawnSync(LAUNCHER, ['check', file], { encoding: 'utf8', maxBuffer: 2 ** 28 })
   const tookMs = performance.now() - started
   if (status !== 0 || !stdout.includes(` in ${objects} object`))
-    throw new Error(`check ended with ${status}: ${stdout}`)
+    throw new Error(`check exited with status ${status}: ${stdout}`)
   return tookMs
 }
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a changed EndpointSlice costs with --connections=find: from the event to the kernel, in both processes. */
+/**
+ * Measures the CPU cost of one EndpointSlice change with connection forwarding, from the watch event to the kernel, in
+ * the speaker and the forwarding agent.
+ */
 import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -15,7 +18,7 @@ const SERVICES = 2000
 const NODES = 30
 const CHANGES = 200
 
-/** A Pod on one of the nodes that the speaker's node-1 can ask. */
+/** Places a Pod on one of the nodes to which the speaker on node-1 can forward packets. */
 const podOf = (number: number) => [2 + (number % (NODES - 1))]
 
 export async function bench(): Promise<Figure[]> {
@@ -29,7 +32,8 @@ export async function bench(): Promise<Figure[]> {
     await speaker.start()
     const before = processorMs(program.pid)
     for (let number = 0; number < CHANGES; number++) {
-      if (rules.state.code !== 'writing') throw new Error(`the program does not write: ${JSON.stringify(rules.state)}`)
+      if (rules.state.code !== 'writing')
+        throw new Error(`the forwarding agent is not writing rules: ${JSON.stringify(rules.state)}`)
       objects.apply(served(number, podOf(number + 1))[1])
       await nextTurn()
       await speaker.settled()
@@ -38,7 +42,7 @@ export async function bench(): Promise<Figure[]> {
     const value = (processorMs(program.pid) - before) / CHANGES
     return [
       {
-        name: 'connections: one changed EndpointSlice among 2,000 Services, processor time',
+        name: 'connection forwarding: one changed EndpointSlice among 2,000 Services, processor time',
         value,
         unit: 'ms',
         bound: 5,
@@ -52,7 +56,7 @@ export async function bench(): Promise<Figure[]> {
   }
 }
 
-/** Of this process and of another one, together. */
+/** Returns the combined CPU time of this process and the process `pid`, in milliseconds. */
 function processorMs(pid: number | undefined): number {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1000 + Number(readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ')[0]) / 1e6

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the rules of the program `connections` cost traffic that has not moved, on a node with 2,000 Services. */
+/**
+ * Measures the overhead of the connection forwarding rules for traffic that needs no forwarding, on a node with 2,000
+ * Services.
+ */
 import { join } from 'node:path'
 import { runScript } from '../lab/failover-sandbox.ts'
 import type { RulesRun } from './connections-scene.ts'
@@ -10,18 +13,18 @@ export async function bench(): Promise<Figure[]> {
   const bare = (name: 'connect' | 'packet') => (median(runs.map((run) => run.bare[name])) / 1000).toFixed(1)
   return [
     {
-      name: 'connections: p50 of a new connection, longer with the rules by',
+      name: 'connection forwarding: p50 of a new connection, longer with the rules by',
       value: 100 * median(runs.map((run) => run.ruled.connect / run.bare.connect - 1)),
       unit: '%',
       bound: 5,
-      note: `of ${bare('connect')} µs on virtual cables; ${runs.length} runs in turn`,
+      note: `of ${bare('connect')} µs over veth pairs; ${runs.length} alternating runs`,
     },
     {
-      name: 'connections: what the rules cost a packet',
+      name: 'connection forwarding: what the rules cost a packet',
       value: median(runs.map((run) => run.ruled.packet - run.bare.packet)) / 1000,
       unit: 'µs',
       bound: 1,
-      note: `beside ${bare('packet')} µs from the client to the Pod`,
+      note: `in addition to ${bare('packet')} µs from the client to the Pod`,
     },
   ]
 }

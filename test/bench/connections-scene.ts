@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** In a sandbox: times new connections and packets through one node, in turn without and with the rules. Prints JSON. */
+/**
+ * Worker process that runs in a sandbox. Measures new connections and packets through one node, alternately with and
+ * without the forwarding rules, and prints the result as JSON.
+ */
 import { run } from '../../lab/command.ts'
 import { ADDRESSES, buildScene, ip, leave, listOf, moveTo, PEER } from '../lab/connections-scene.ts'
 
-/** Medians of one run, in nanoseconds. */
+/** Median connection setup and packet latencies of one run, in nanoseconds. */
 export type RulesTimes = Readonly<{ connect: number; packet: number }>
 export type RulesRun = Readonly<{ bare: RulesTimes; ruled: RulesTimes }>
 
@@ -26,7 +29,7 @@ async function time(withRules: boolean): Promise<RulesTimes> {
 
 const runs: RulesRun[] = []
 while (runs.length < RUNS) {
-  // Which of the two comes first changes, too.
+  // Also alternate which variant runs first.
   if (runs.length % 2 === 0) runs.push({ bare: await time(false), ruled: await time(true) })
   else runs.push({ ruled: await time(true), bare: await time(false) })
 }

@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 
-/** Does some work while so many processes do nothing but keep a processor busy; they have ended when it resolves. */
+/** Runs `work` while `count` processes spin on the CPU. The processes have exited when the promise resolves. */
 export async function occupied<T>(count: number, work: () => Promise<T>): Promise<T> {
   const busy = Array.from({ length: count }, () => spawn('sh', ['-c', 'while :; do :; done'], { stdio: 'ignore' }))
   try {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Many members of a ring in one process, each at an address of its own and no more than a member: nobody watches them.
- * Its argument is a JSON list of names and addresses, of which the first is that of somebody else. Prints `complete`
- * when each sees nearly all of them: news that somebody missed come with its next push/pull, a minute later.
+ * Runs many memberlist members in one process, each with a separate address and without BFD. The argument is a JSON
+ * list of names and addresses, whose first entry is an external member to join. Prints `complete` once every member
+ * sees nearly all others, because a missed update only arrives with the next push/pull, a minute later.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { LAN } from '../../src/gossip/config.ts'
@@ -35,7 +35,7 @@ async function open({ name, address }: Named): Promise<Gossip> {
 
 const everybody: Named[] = JSON.parse(process.argv[2] ?? '[]')
 const [other, ...own] = everybody
-if (!other) throw new Error('who is to be there?')
+if (!other) throw new Error('expected a JSON list of members as the first argument')
 const members: Gossip[] = []
 for (const named of own) members.push(await open(named))
 for (const member of members) await member.join([{ address: other.address, port: PORT }])

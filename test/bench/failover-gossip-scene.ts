@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The measuring process of failover-gossip.bench.ts, in a sandbox: one speaker with one Service, and 49 further members
- * of its ring on another host. Prints what the speaker uses at rest as JSON.
+ * Worker process of failover-gossip.bench.ts, which runs in a sandbox. Starts one speaker with one Service, and 49 more
+ * memberlist members on another host. Prints the speaker's idle resource usage as JSON.
  */
 import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -18,7 +18,7 @@ import { processorMs } from './processor-time.ts'
 export type AtRest = Readonly<{ coreShare: number; sentBitsPerSecond: number; receivedBitsPerSecond: number }>
 
 const MEMBERS = 50
-/** News of who joined have gone around by then. */
+/** After this time the join broadcasts have reached all members. */
 const SETTLE_MS = 10_000
 const MEASURED_MS = 20_000
 const [, , LAUNCHER = ''] = process.argv
@@ -30,7 +30,7 @@ const host = (name: string, last: number, ownAddresses: readonly string[]): Host
 
 type Used = Readonly<{ atMs: number; cpuMs: number; sent: number; received: number }>
 
-/** Processor time of all threads, and bytes that went over eth0. */
+/** Returns the CPU time of all threads of the process and the bytes transferred on eth0. */
 function used(pid: number): Used {
   const line = /^ *eth0: *(.*)$/m.exec(readFileSync(`/proc/${pid}/net/dev`, 'utf8'))?.[1] ?? ''
   const [received = Number.NaN, , , , , , , , sent = Number.NaN] = line.split(/ +/).map(Number)
@@ -47,7 +47,7 @@ function between(before: Used, after: Used): AtRest {
 }
 
 const directory = sandboxDirectory()
-assert(directory, 'this is run in a sandbox')
+assert(directory, 'this script must run in a sandbox')
 await settleIn()
 const nodes = Array.from({ length: MEMBERS }, (_, index) => {
   return { name: `node-${index + 1}`, address: `192.168.1.${11 + index}` }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a ring of 50 members at rest costs one speaker. The others are members only, so its watch has nobody to watch. */
+/**
+ * Measures the CPU and bandwidth usage of one speaker in an idle memberlist of 50 members. The other members run only
+ * gossip, so the speaker has no BFD sessions.
+ */
 import { join } from 'node:path'
 import { runScript } from '../lab/failover-sandbox.ts'
 import type { AtRest } from './failover-gossip-scene.ts'
@@ -11,7 +14,7 @@ const SCRIPT = join(import.meta.dirname, 'failover-gossip-scene.ts')
 export async function bench(): Promise<readonly Figure[]> {
   const output = await runScript([SCRIPT, await bundledLauncher()])
   const { coreShare, sentBitsPerSecond, receivedBitsPerSecond }: AtRest = JSON.parse(output)
-  const name = 'ring of 50 members at rest'
+  const name = 'memberlist of 50 members at rest'
   return [
     { name: `${name}: processor time`, value: 100 * coreShare, unit: '% of a core', bound: 1 },
     {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Metadata } from '../../src/programs/speaker/ring/ring-metadata.ts'
 
-/** As a speaker's own metadata would be, without a port to watch it. */
+/** Memberlist metadata of a typical speaker, without a BFD mesh port. */
 export const PLAIN_SPEAKER: Metadata = {
   announces: true,
   version: '0.1.0',

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The measuring process of the failover benches, in a sandbox. Its argument is a RoundsPlan in JSON; prints Rounds as
- * JSON. The owner of all addresses ends, stands still or is told to stop, again and again.
+ * Worker process of the failover benchmarks, which runs in a sandbox. Repeatedly kills, freezes or terminates the
+ * speaker that owns all addresses. Its argument is a `RoundsPlan` and it prints a `Rounds`, both as JSON.
  */
 import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -11,30 +11,30 @@ import { occupied } from './failover-busy.ts'
 import { OWNER, passed, Stage, type TakenOver } from './failover-stage.ts'
 
 export type RoundsPlan = Readonly<{
-  /** What starts `metallb`. */
+  /** Path of the `metallb` launcher. */
   launcher: string
   crashes?: number
   hangs?: number
   terms?: number
-  /** Time to watch that nobody takes over, first at rest and then beside busy processes. */
+  /** How long to check for spurious takeovers, first while idle and then under CPU load. */
   restMs?: number
   busyMs?: number
-  /** Per node, a command that limits its speaker. */
+  /** Command prefix per node that applies resource limits to its speaker. */
   within?: readonly (readonly string[])[]
 }>
 
 export type Rounds = Readonly<{
-  /** Of each run, milliseconds until another answered, for each of the addresses asked for. */
+  /** Milliseconds until another node replied, per round and per probed address. */
   crashes: readonly (readonly number[])[]
   hangs: readonly (readonly number[])[]
-  /** From the first claim by another until all addresses were claimed by others, of each crash. */
+  /** Milliseconds from the first announcement by another node until all addresses were announced, per crash. */
   moves: readonly number[]
-  /** Longest time without an answer around each SIGTERM. */
+  /** Longest time in milliseconds without an ARP reply around each SIGTERM. */
   terms: readonly number[]
-  /** Addresses that others claimed while the owner was well. */
+  /** Number of addresses that other nodes announced while the owner was healthy. */
   usurpedAtRest: number
   usurpedBesideBusy: number
-  /** Longest time without an answer meanwhile. */
+  /** Longest time without an ARP reply under CPU load. */
   silenceBesideBusyMs: number
 }>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The measuring process of failover-sizes.bench.ts, in a sandbox. A ring of real speakers grows, and at each size the
- * owner of all addresses is killed. Its argument is a SizesPlan in JSON; prints SizesOutcome as JSON.
+ * Worker process of failover-sizes.bench.ts, which runs in a sandbox. Grows a memberlist of real speakers and kills the
+ * owner of all addresses at each size. Its argument is a `SizesPlan` and it prints a `SizesOutcome`, both as JSON.
  */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -17,20 +17,24 @@ import { Prober } from '../lab/failover-prober.ts'
 import { OWNER } from './failover-stage.ts'
 
 export type SizesPlan = Readonly<{ launcher: string; sizes: readonly number[]; crashes: number }>
-/** Milliseconds until another node answered: of each crash at each size, and when the watchers died, too. */
+/**
+ * Milliseconds until another node replied: for each crash at each cluster size, and when the owner's BFD peers were
+ * killed too.
+ */
 export type SizesOutcome = Readonly<{ crashes: readonly (readonly number[])[]; withWatchers: readonly number[] }>
 
 const PATIENCE_MS = 60_000
-/** Each look costs the speaker an election for each address. */
+/** Each poll makes the speaker run an election for every address. */
 const LOOK_MS = 100
 
 const { launcher, sizes, crashes }: SizesPlan = JSON.parse(process.argv[2] ?? '')
 const directory = sandboxDirectory()
-assert(directory, 'this is run in a sandbox')
+assert(directory, 'this script must run in a sandbox')
 await settleIn()
 const nodes = Array.from({ length: Math.max(...sizes) }, (_, at) => `node-${at + 1}`)
 const scene = await FailoverScene.build({ directory, nodes, preferred: OWNER, launcher: [launcher] })
-// All namespaces share one table of 1,024 learnt neighbours, and 34 nodes need 1,122. Permanent ones do not count.
+// All network namespaces share one limit of 1,024 learned neighbor entries, and 34 nodes need 1,122. Permanent entries
+// are exempt.
 const neighbours = nodes.map(
   (node) => `neighbour add ${scene.host(node).plan.address} lladdr ${scene.macOf(node)} dev eth0`,
 )
@@ -39,7 +43,7 @@ const prober = new Prober(scene.host('client'), scene.addresses.slice(0, 1), 10_
 await prober.ready()
 const running = new Set<string>()
 
-/** Resolves when the speaker of the node counts on all that run, and its watches are up. */
+/** Waits until the node's speaker sees all running speakers as announcing and its BFD mesh sessions are up. */
 async function whole(node: string): Promise<void> {
   const watched = watchPeers(node, [...running])
   const isWhole = async () => {
@@ -49,12 +53,18 @@ async function whole(node: string): Promise<void> {
     const up = [...members].filter(({ name, watch }) => watch === 'up' && watched.includes(name))
     return (announcing.length === running.size && up.length === watched.length) || undefined
   }
-  await until(isWhole, () => `The ring of ${running.size} is not whole. ${scene.speaker(node).describe()}`, PATIENCE_MS)
+  await until(
+    isWhole,
+    () => `The memberlist of ${running.size} speakers is incomplete. ${scene.speaker(node).describe()}`,
+    PATIENCE_MS,
+  )
 }
 
-/** Fills the ring up to this size, and kills these speakers. Returns the time until another one answers. */
+/**
+ * Starts speakers until `size` are running, then kills `victims`. Returns the milliseconds until another node replies.
+ */
 async function kill(victims: readonly string[], size: number): Promise<number> {
-  // One after another: speakers that get no processor for a moment take each other for dead, which costs still more.
+  // Start speakers sequentially, because CPU-starved speakers declare each other dead, which adds even more load.
   for (const node of nodes.slice(0, size).filter((one) => !running.has(one))) {
     await scene.start(node)
     running.add(node)
@@ -74,7 +84,7 @@ for (const size of sizes) {
   while (ofSize.length < crashes) ofSize.push(await kill([OWNER], size))
   times.push(ofSize)
 }
-// In a small ring, all watch the owner.
+// In a small cluster, every speaker has a BFD session with the owner.
 const victims = [OWNER, ...watchPeers(OWNER, nodes)]
 const withWatchers = victims.length < nodes.length ? [await kill(victims, nodes.length)] : []
 await prober.stop()

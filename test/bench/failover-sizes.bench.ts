@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Fail-over with real speakers: in small rings, where all watch each other, and in one where only neighbours do. */
+/**
+ * Measures failover with real speakers: in small clusters with a full BFD mesh, and in a cluster where only hash ring
+ * neighbors have BFD sessions.
+ */
 import { join } from 'node:path'
 import { runScript } from '../lab/failover-sandbox.ts'
 import { forExtent } from './extent.ts'
@@ -7,7 +10,7 @@ import { allOf, bundledLauncher } from './failover-run.ts'
 import type { SizesOutcome, SizesPlan } from './failover-sizes-scene.ts'
 import { type Figure, median } from './figure.ts'
 
-/** On its way to 34, the ring has 32 speakers that all watch each other. They need most of a core. */
+/** While growing to 34, the cluster passes through 32 speakers with a full BFD mesh, which need most of a core. */
 const SIZES = forExtent({ test: [3, 10], bench: [3, 10, 34], record: [3, 10, 34] })
 
 export async function bench(): Promise<readonly Figure[]> {
@@ -17,11 +20,11 @@ export async function bench(): Promise<readonly Figure[]> {
   const outcome: SizesOutcome = JSON.parse(output)
   return [
     ...outcome.crashes.map((times, at) => {
-      const name = `failover: one of ${SIZES[at]} speakers is killed, another answers, p50`
+      const name = `failover: one of ${SIZES[at]} speakers is killed, another node replies, p50`
       return { name, value: median(times), unit: 'ms', bound: 450, note: allOf(times) }
     }),
     ...outcome.withWatchers.map((value) => {
-      const name = `failover: one of ${SIZES.at(-1)} speakers is killed with all that watch it, another answers`
+      const name = `failover: one of ${SIZES.at(-1)} speakers is killed with all its BFD peers, another node replies`
       return { name, value, unit: 'ms', bound: 3000 }
     }),
   ]

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The second part of `make soak`: speakers beside twice as many busy processes as there are processors, for ten minutes
- * (SOAK_BUSY_SECONDS). Exit status 1 if anybody took over an address that its owner still answered for.
+ * Failover soak test, part of `make soak`. Runs speakers next to two busy processes per CPU for ten minutes
+ * (SOAK_BUSY_SECONDS). Exits with status 1 if any node took over an address whose owner was still replying.
  */
 import { bundledLauncher, playRounds } from './failover-run.ts'
 
@@ -12,6 +12,6 @@ const { usurpedBesideBusy, silenceBesideBusyMs } = await playRounds(
   { launcher, busyMs: seconds * 1000 },
   seconds * 1000 + 120_000,
 )
-const silence = `the longest time without an answer was ${silenceBesideBusyMs.toFixed(0)} ms`
-process.stdout.write(`${seconds} s beside busy processes: ${usurpedBesideBusy} addresses were taken over; ${silence}\n`)
+const silence = `the longest time without a reply was ${silenceBesideBusyMs.toFixed(0)} ms`
+process.stdout.write(`${seconds} s under CPU load: ${usurpedBesideBusy} addresses were taken over; ${silence}\n`)
 if (usurpedBesideBusy > 0) process.exitCode = 1

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Three speakers with 2,000 Services in a sandbox, all of which the first answers for, and a station that listens. */
+/**
+ * Testbed with three speakers and 2,000 Services in a sandbox. The first speaker owns all addresses, and a client host
+ * observes ARP traffic.
+ */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { someAddresses } from '../../lab/failover-objects.ts'
@@ -9,10 +12,10 @@ import { sandboxDirectory, settleIn } from '../../lab/sandbox.ts'
 import { until } from '../../lab/wait.ts'
 import { Prober } from '../lab/failover-prober.ts'
 
-/** Asked for all the time; what is announced is heard of all addresses. */
+/** Number of addresses that are probed continuously. Gratuitous ARP is observed for all addresses. */
 const ASKED = 5
 const SERVICES = 2000
-/** Whatever follows a start is over by then: others watch it, and nothing is announced any more. */
+/** After this time a started speaker has its BFD sessions and has finished sending gratuitous ARP. */
 const QUIET_MS = 1500
 const PATIENCE_MS = 60_000
 
@@ -25,17 +28,20 @@ export class Stage {
   readonly prober: Prober
   readonly #speakers: readonly SpeakerPlan[]
 
-  /** `build` makes one. */
+  /** Use `build` instead of calling the constructor. */
   constructor(scene: FailoverScene, prober: Prober, speakers: readonly SpeakerPlan[]) {
     this.scene = scene
     this.prober = prober
     this.#speakers = speakers
   }
 
-  /** In the sandbox that this process is the script of. `speakers` says how the speaker of each node is started. */
+  /**
+   * Creates the testbed in the sandbox in which this process runs. `speakers` has the start options of each node's
+   * speaker.
+   */
   static async build(launcher: string, speakers: readonly SpeakerPlan[]): Promise<Stage> {
     const directory = sandboxDirectory()
-    assert(directory, 'this is run in a sandbox')
+    assert(directory, 'this script must run in a sandbox')
     await settleIn()
     const addresses = someAddresses(SERVICES)
     const scene = await FailoverScene.build({ directory, addresses, preferred: OWNER, launcher: [launcher] })
@@ -47,37 +53,40 @@ export class Stage {
     return stage
   }
 
-  /** Starts the owner's speaker again, after its end. */
+  /** Waits for the owner's speaker to exit and starts it again. */
   async restart(): Promise<void> {
     await this.scene.speaker(OWNER).ended()
     await this.scene.start(OWNER, this.#speakers[0])
   }
 
-  /** The owner answers, nobody else, and all is quiet. */
+  /** Waits until only the owner replies to ARP requests and announcements have ended. */
   async settled(): Promise<void> {
     await this.prober.settled(this.#mac, 500)
     await sleep(QUIET_MS)
     await this.prober.settled(this.#mac, 500)
   }
 
-  /** Since a moment: until another answered for each address asked for; and from the first claim of others to their last. */
+  /**
+   * Returns the milliseconds from `sinceMs` until another node replied for each probed address, and from the first to
+   * the last announcement by other nodes.
+   */
   async takenOver(sinceMs: number): Promise<TakenOver> {
     const times = await this.prober.takeOvers(this.#mac, sinceMs, PATIENCE_MS)
     const moved = await until(
       () => this.#claimsOfOthers(sinceMs),
-      () => `Not all of the ${SERVICES} addresses were claimed by others.`,
+      () => `Not all of the ${SERVICES} addresses were claimed by other nodes.`,
       PATIENCE_MS,
     )
     return { answeredMs: times.map((atMs) => atMs - sinceMs), movedMs: Math.max(...moved) - Math.min(...moved) }
   }
 
-  /** The longest time without an answer, of all addresses asked for. */
+  /** Returns the longest time without an ARP reply during `span`, over all probed addresses. */
   async longestSilenceMs(span: Span): Promise<number> {
     await this.prober.caughtUp()
     return Math.max(...this.prober.ips.map((ip) => this.prober.record.longestSilenceMs(ip, span)))
   }
 
-  /** Of how many addresses somebody else than the owner claimed to have them. */
+  /** Returns the number of addresses that a node other than the owner has claimed since `fromMs`. */
   async usurped(fromMs: number): Promise<number> {
     await this.prober.caughtUp()
     const { record } = this.prober
@@ -94,7 +103,9 @@ export class Stage {
     return this.scene.macOf(OWNER)
   }
 
-  /** When each address was first claimed by another; undefined until all are. */
+  /**
+   * Returns the time at which another node first claimed each address, or undefined until all addresses are claimed.
+   */
   #claimsOfOthers(sinceMs: number): readonly number[] | undefined {
     const times: number[] = []
     for (const ip of this.scene.addresses) {
@@ -106,7 +117,7 @@ export class Stage {
   }
 }
 
-/** Now, and the moment after so many milliseconds. */
+/** Sleeps for `durationMs` and returns the start and end times. */
 export async function passed(durationMs: number): Promise<Span> {
   const fromMs = monotonicMs()
   await sleep(durationMs)

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The speakers of failover.bench.ts where processor time is short: as small Pods, and beside twice as many busy processes
- * as there are processors. Who is slow is not dead: nobody may take over what its owner still answers for.
+ * Runs the speakers of failover.bench.ts with scarce CPU time: with the limits of small Pods, and next to two busy
+ * processes per CPU. A slow speaker must not be declared dead, so no node may take over an address whose owner still
+ * replies.
  */
 import { Quota } from '../../lab/cluster/quota.ts'
 import { forExtent } from './extent.ts'
@@ -14,7 +15,7 @@ const REST_S = forExtent({ test: 10, bench: 30, record: 30 })
 const BUSY_S = forExtent({ test: 20, bench: 60, record: 60 })
 const CRASHES = forExtent({ test: 2, bench: 2, record: 10 })
 
-/** What should not have happened is a count, with the bound 0. */
+/** Runs the benchmark. Spurious takeovers and OOM kills are counts with a threshold of 0. */
 export async function bench(): Promise<readonly Figure[]> {
   const launcher = await bundledLauncher()
   const quotas = [new Quota(SMALL), new Quota(SMALL), new Quota(SMALL)]
@@ -26,7 +27,7 @@ export async function bench(): Promise<readonly Figure[]> {
   const inSmallPods = 'failover: small Pods'
   return [
     {
-      name: `${inSmallPods}, crash, another answers, worst`,
+      name: `${inSmallPods}, crash, another node replies, worst`,
       value: Math.max(...slowest),
       unit: 'ms',
       bound: 2000,
@@ -44,7 +45,7 @@ export async function bench(): Promise<readonly Figure[]> {
       value: busy.usurpedBesideBusy,
       unit: '',
       bound: 0,
-      note: `longest time without an answer ${busy.silenceBesideBusyMs.toFixed(0)} ms`,
+      note: `longest time without a reply ${busy.silenceBesideBusyMs.toFixed(0)} ms`,
     },
   ]
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How long clients go without an answer: three speakers in namespaces with 2,000 Services, all on one node, whose speaker
- * is killed, stopped, or told to end. A station asks for five of the addresses every 5 ms. The p50 is that of all five in
- * all runs; of each run the slowest of them is printed, and the slowest of these is the worst.
+ * Measures how long clients get no ARP reply during a failover. Three speakers run in network namespaces with 2,000
+ * Services, all owned by one node, whose speaker is killed, frozen or terminated. A client probes five of the addresses
+ * every 5 ms. The p50 covers all five addresses in all runs. The slowest address of each run is printed, and the worst
+ * value is the maximum of those.
  */
 
 import { forExtent } from './extent.ts'
@@ -10,7 +11,7 @@ import { allOf, bundledLauncher, playRounds, slowestOf } from './failover-run.ts
 import { type Figure, median } from './figure.ts'
 
 const LIMIT_MS = 600_000
-/** How often; each time takes about four seconds. */
+/** Number of rounds per failure kind. Each round takes about four seconds. */
 const ROUNDS = forExtent({
   test: { crashes: 4, hangs: 2, terms: 2 },
   bench: { crashes: 6, hangs: 3, terms: 4 },
@@ -30,7 +31,7 @@ export async function bench(): Promise<readonly Figure[]> {
       note: allOf(moves),
     },
     {
-      name: 'failover: SIGTERM, longest time without an answer',
+      name: 'failover: SIGTERM, longest time without a reply',
       value: Math.max(...terms),
       unit: 'ms',
       bound: 50,
@@ -41,7 +42,7 @@ export async function bench(): Promise<readonly Figure[]> {
 
 function answered(what: string, runs: readonly (readonly number[])[]): readonly Figure[] {
   const slowest = slowestOf(runs)
-  const name = `failover: ${what}, another answers`
+  const name = `failover: ${what}, another node replies`
   return [
     { name: `${name}, p50`, value: median(runs.flat()), unit: 'ms', bound: 500 },
     { name: `${name}, worst`, value: Math.max(...slowest), unit: 'ms', bound: 1000, note: allOf(slowest) },

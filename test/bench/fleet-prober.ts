@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A process that only probes, and saves memory as a daemon does. Sends what it has used whenever it is asked. */
+/**
+ * Worker process that only runs fleet health checks, with the memory settings of a daemon. Responds to every IPC
+ * message with its resource usage.
+ */
 import { estimateWorkingSetMb } from '../../lab/working-set.ts'
 import type { HealthCheck } from '../../src/fleet/global-service.ts'
 import { systemClock } from '../../src/lib/clock.ts'
@@ -9,7 +12,8 @@ import { type ProbedMember, Prober } from '../../src/programs/fleet/probing/prob
 export type ProberUsage = Readonly<{ up: number; cpuMs: number; workingSetMb: number }>
 
 const [port, services, clusters, intervalMs] = process.argv.slice(2).map(Number)
-if (!port || !services || !clusters || !intervalMs) throw new Error('port, services, clusters, interval')
+if (!port || !services || !clusters || !intervalMs)
+  throw new Error('expected the arguments: port, services, clusters, interval')
 
 const probe = { type: 'http', path: '/health', host: null, port: null } as const
 const check: HealthCheck = { probe, intervalMs, timeoutMs: 1000, passes: 2, fails: 3 }

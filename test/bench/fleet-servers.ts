@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Answers health checks at all loopback addresses: at the ports that are given, or at a free one. Sends the last port when
- * it answers at all of them, and the number of requests whenever it is asked.
+ * Serves HTTP health checks on all loopback addresses, on the given ports or on one free port. Sends the last port over
+ * IPC once all servers are listening, and responds to every IPC message with the request count.
  */
 import { once } from 'node:events'
 import { createServer } from 'node:http'

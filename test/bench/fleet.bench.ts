@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What it costs to probe 200 GlobalServices in 10 clusters every 5 s. Prober and servers are processes of their own. */
+/**
+ * Measures the cost of probing 200 GlobalServices in 10 clusters every 5 s. The prober and the servers run in separate
+ * processes.
+ */
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs'
@@ -14,11 +17,14 @@ import type { ProberUsage } from './fleet-prober.ts'
 const SERVICES = 200
 const CLUSTERS = 10
 const INTERVAL_MS = 5000
-/** Two good probes of each member, and time for a busy machine. */
+/** Allows two successful probes per member, plus a margin for a busy machine. */
 const SETTLE_MS = 2 * INTERVAL_MS + 2000
 const MEASURED_MS = forExtent({ test: 5000, bench: 10_000, record: 30_000 })
 
-/** Throws if members are not up, or probed too seldom: then the figures would say nothing. */
+/**
+ * Runs the benchmark. Throws if members are not up or are probed too rarely, because the measurements would then be
+ * meaningless.
+ */
 export async function bench(): Promise<readonly Figure[]> {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-fleet-'))
   const servers = fork(join(import.meta.dirname, 'fleet-servers.ts'))
@@ -52,7 +58,10 @@ export async function bench(): Promise<readonly Figure[]> {
   }
 }
 
-/** As a bundle and with the flags of a daemon (bin/metallb), because Node needs 30 MB to read TypeScript. */
+/**
+ * Starts the prober as a bundle with the flags of a daemon (bin/metallb), because Node.js needs 30 MB to load
+ * TypeScript.
+ */
 async function startProber(directory: string, port: number): Promise<ChildProcess> {
   const outfile = join(directory, 'prober.cjs')
   const entryPoints = [join(import.meta.dirname, 'fleet-prober.ts')]

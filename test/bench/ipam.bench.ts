@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What giving addresses costs: to all Services from nothing, to all after a restart, to one among them. */
+/**
+ * Measures address allocation: for all Services from scratch, for all Services after a restart, and for one Service
+ * among many.
+ */
 import assert from 'node:assert/strict'
 import { performance } from 'node:perf_hooks'
 import { converge } from '../../src/ipam/converge.ts'
@@ -31,7 +34,7 @@ function kind(name: string, fieldsOf: (index: number) => Partial<Service>): Kind
   return { name, services: Array.from({ length: COUNT }, (_, i) => service(`web-${i}`, fieldsOf(i))) }
 }
 
-/** Milliseconds, the median of five runs; a single change is the mean of a thousand. */
+/** Returns milliseconds as the median of five runs. The time of a single change is the mean of 1,000 changes. */
 export async function bench(): Promise<Figure[]> {
   return KINDS.flatMap(({ name, services }) => {
     const after = [...convergeAll(new Ledger(POOLS), services)].map(([before, verdict]) => written(before, verdict))
@@ -50,7 +53,7 @@ function allGiven(services: readonly Service[]): number {
   })
 }
 
-/** Services leave and come back, each to the first address there is. */
+/** Returns the mean milliseconds to release a Service's address and allocate the first free address to it again. */
 function oneChanged(services: readonly Service[]): number {
   const ledger = new Ledger(POOLS)
   for (const _ of convergeAll(ledger, services));

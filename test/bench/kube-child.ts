@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Serves many Services and EndpointSlices as an API server lists them, in a process of its own; sends its URL. */
+/** Child process that serves large Service and EndpointSlice lists like an API server. Sends its URL over IPC. */
 import { createServer } from 'node:http'
 import { service, slice } from './kube-objects.ts'
 
 const COUNT = Number(process.argv[2])
 
-/** The lists are made before anybody asks for them, so that only the client is measured. */
+/** Encodes a list response. Lists are encoded before the first request, so that only the client is measured. */
 function listOf(make: (index: number) => object): Buffer {
   const items = Array.from({ length: COUNT }, (_, index) => make(index))
   return Buffer.from(JSON.stringify({ kind: 'List', metadata: { resourceVersion: '200000' }, items }))

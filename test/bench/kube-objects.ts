@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Services and EndpointSlices as an API server sends them. */
+/** Builds Services and EndpointSlices with all the fields that a real API server sends. */
 
 const NODES = 100
 
-/** What nobody reads and everybody has. */
+/** Every object has managedFields, although MetalLB never reads them. */
 const managedFields = [
   {
     manager: 'kubectl-client-side-apply',
@@ -30,7 +30,7 @@ function metadata(name: string, index: number, labels: object) {
   }
 }
 
-/** A LoadBalancer with an address. */
+/** Returns a LoadBalancer Service that has an address. */
 export function service(index: number) {
   const labels = { 'app.kubernetes.io/name': `some-application-${index % 200}`, 'helm.sh/chart': 'some-chart-1.2.3' }
   const ip = `10.96.${index >> 8}.${index & 255}`
@@ -60,7 +60,7 @@ export function service(index: number) {
   }
 }
 
-/** The EndpointSlice of that Service. */
+/** Returns the EndpointSlice of the Service with the same index. */
 export function slice(index: number) {
   const labels = {
     'kubernetes.io/service-name': `service-number-${index}`,

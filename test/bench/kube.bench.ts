@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What reading a large cluster costs: how long until everything is known, how long timers have to wait meanwhile, and
- * what the controller that leads keeps of what speakers say.
+ * Measures the cost of syncing a large cluster: the time until the informer caches are synced, the longest event loop
+ * iteration meanwhile, and the leader's memory per speaker status object.
  */
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -21,11 +21,14 @@ import { type Figure, median } from './figure.ts'
 
 const COUNT = 10_000
 const ROUNDS = 5
-/** 1,000 Services on 100 nodes that send routes. */
+/** Corresponds to 1,000 Services that are advertised by BGP from 100 nodes. */
 const STATUSES = 100_000
 const NODES = 100
 
-/** From a server in another process; turns by the CPU time of this thread, so that neighbours do not count. */
+/**
+ * Lists objects from a server in another process. Event loop iterations are measured in CPU time of this thread, which
+ * other processes do not affect.
+ */
 export async function bench(): Promise<readonly Figure[]> {
   const server = fork(join(import.meta.dirname, 'kube-child.ts'), [String(COUNT)])
   const [url] = await once(server, 'message')
@@ -35,7 +38,12 @@ export async function bench(): Promise<readonly Figure[]> {
   const many = `kube: ${COUNT.toLocaleString('en-US')} Services and as many EndpointSlices`
   return [
     { name: `${many}, read`, value: median(rounds.map(({ readMs }) => readMs)), unit: 'ms', bound: 3000 },
-    { name: `${many}, longest turn`, value: median(rounds.map(({ turnMs }) => turnMs)), unit: 'ms', bound: 20 },
+    {
+      name: `${many}, longest event loop iteration`,
+      value: median(rounds.map(({ turnMs }) => turnMs)),
+      unit: 'ms',
+      bound: 20,
+    },
     {
       name: 'kube: one of 100,000 ServiceBGPStatus, kept by the leader',
       value: bytesOfOne(),
@@ -64,7 +72,7 @@ async function read(url: string): Promise<{ readMs: number; turnMs: number }> {
   const turnMs = turns.stop()
   await source.stop()
   api.close()
-  if (told.length !== 2 * COUNT) throw new Error(`${told.length} objects instead of ${2 * COUNT}`)
+  if (told.length !== 2 * COUNT) throw new Error(`received ${told.length} objects, expected ${2 * COUNT}`)
   return { readMs, turnMs }
 }
 
@@ -78,11 +86,11 @@ function bytesOfOne(): number {
   const listed = Array.from({ length: STATUSES }, (_, index) => known.trim(bgpStatus(index)) ?? [])
   for (const _ of known.replace(listed.splice(0).flat())) continue
   const bytes = (heapBytes() - before) / STATUSES
-  if ([...known.replace([])].length !== STATUSES) throw new Error('not all of them were kept')
+  if ([...known.replace([])].length !== STATUSES) throw new Error('the cache did not retain all status objects')
   return bytes
 }
 
-/** As it comes from the API server: each text is a copy of its own. */
+/** Returns a ServiceBGPStatus as parsed from an API response, in which every string is a separate copy. */
 function bgpStatus(index: number): unknown {
   const [node, service] = [`worker-node-${index % NODES}.example.com`, `service-number-${Math.floor(index / NODES)}`]
   const labels = {
@@ -99,7 +107,7 @@ function heapBytes(): number {
   return process.memoryUsage().heapUsed
 }
 
-/** Notes the longest time that this thread worked between two turns of the event loop. */
+/** Records the longest CPU time that this thread spends in one event loop iteration. */
 class Turns {
   #longestMs = 0
   #sinceMs = cpuMs()

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs in a network namespace of its own: the second look of one of three speakers, whose questions the kernel answers at the
- * other end of a veth pair. The first round is played fast. Prints a LookCost.
+ * Worker process that runs in a separate network namespace. Runs the L2 prober of one of three speakers, whose ARP
+ * probes the kernel replies to at the far end of a veth pair. The first round runs with an accelerated clock. Prints a
+ * `LookCost` as JSON.
  */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
@@ -25,18 +26,21 @@ export type LookCost = Readonly<{ shareOfCore: number; controlShareOfCore: numbe
 const ADDRESSES = 667
 const OWN_ADDRESS = '198.18.255.1'
 const OWNER_MAC = '02:00:00:00:00:02'
-/** Five questions. The median counts, because V8 tidies up once after the fast round. */
+/**
+ * A window covers five probes. The median over the windows is used, because V8 collects garbage once after the
+ * accelerated round.
+ */
 const WINDOW_MS = 3000
 const WINDOWS = forExtent({ test: 3, bench: 9, record: 21 })
 
 ip('link', 'add', 'eth0', 'type', 'veth', 'peer', 'owner', 'address', OWNER_MAC)
 ip('address', 'add', `${OWN_ADDRESS}/16`, 'dev', 'eth0')
 for (const link of ['lo', 'eth0', 'owner']) ip('link', 'set', link, 'up')
-// Both ends share one kernel, which otherwise ignores a request from one of its own addresses.
+// Both ends share one kernel, which would otherwise ignore a request from a local address.
 writeFileSync('/proc/sys/net/ipv4/conf/owner/accept_local', '1')
 ip('route', 'add', 'local', '198.18.0.0/22', 'dev', 'lo')
 
-/** While `isFast`, timers fire at once, and the time jumps. */
+/** While `isFast` is set, timers fire immediately and the clock jumps forward. */
 const time = { isFast: true, aheadMs: 0 }
 const clock: Clock = {
   monotonicMs: () => systemClock.monotonicMs() + time.aheadMs,
@@ -86,7 +90,7 @@ look.start()
 while (look.report().progress.seen < ADDRESSES) await sleep(100)
 time.isFast = false
 
-/** Returns the median share of a core that this process uses in the next windows. */
+/** Returns the median fraction of a core that this process uses over the next `WINDOWS` windows. */
 async function measureCpuShare(): Promise<number> {
   const shares: number[] = []
   while (shares.length < WINDOWS) {
@@ -98,9 +102,12 @@ async function measureCpuShare(): Promise<number> {
   return median(shares)
 }
 
-/** The least that any Node.js prober does: it wakes up, reads the last reply, and sends a prepared request. */
+/**
+ * Measures the minimum work of any Node.js prober as a control: waking up, reading the last reply, and sending a
+ * prepared request.
+ */
 async function measureControl(intervalMs: number): Promise<number> {
-  const link = links.list().find(({ name }) => name === 'eth0') ?? assert.fail('eth0 is gone')
+  const link = links.list().find(({ name }) => name === 'eth0') ?? assert.fail('interface eth0 is missing')
   const port = openAnswerPort('arp', link)
   const request = encodeArpProbe(link, OWN_ADDRESS, { ip: '198.18.0.1', to: null })
   const timer = setInterval(() => {

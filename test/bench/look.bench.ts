@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the second look costs a speaker that repeats its questions as fast as it may, on a real link. */
+/** Measures the CPU cost of L2 probes for a speaker that probes at its maximum rate on a real link. */
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -11,17 +11,17 @@ export async function bench(): Promise<Figure[]> {
   const [program, args] = inNamespace([process.execPath, join(import.meta.dirname, 'look-scene.ts')])
   const { stdout } = await promisify(execFile)(program, args, { timeout: 180_000 })
   const { shareOfCore, controlShareOfCore, perSecond }: LookCost = JSON.parse(stdout)
-  const note = `${perSecond.toFixed(1)} questions a second, the share of one of three speakers`
+  const note = `${perSecond.toFixed(1)} probes per second, the share of one of three speakers`
   return [
     {
-      name: 'second look: a round over 2,000 addresses',
+      name: 'L2 probe: a round over 2,000 addresses',
       value: 100 * shareOfCore,
       unit: '% of a core',
       bound: 0.1,
       note,
     },
     {
-      name: 'second look: the same, against a timer that only sends a prepared request',
+      name: 'L2 probe: a round over 2,000 addresses, against a timer that only sends a prepared request',
       value: shareOfCore / controlShareOfCore,
       unit: '',
       bound: null,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The measuring process of many-members.bench.ts; prints ElectionCosts as JSON. Like a daemon, it turns off V8's optimising
- * compilers after its start. With the argument `checked`, each Service has a health check, and the compilers are off
- * from the beginning, as in a daemon whose API server is slow.
+ * Worker process of many-members.bench.ts, which prints `ElectionCosts` as JSON. Like a daemon, it turns off V8's
+ * optimising compilers after startup. With the argument `checked`, each Service has a health check and the compilers
+ * are off from the start, as in a daemon whose API server is slow.
  */
 import assert from 'node:assert/strict'
 import { hash } from 'node:crypto'
@@ -43,7 +43,7 @@ async function measure(isChecked: boolean): Promise<ElectionCosts> {
   return { hashesMs, startMs, takenMs: median(taken), plannedMs: median(planned) }
 }
 
-/** Nodes with an address for which the speaker comes second. */
+/** Returns nodes that own an address for which the speaker under test ranks second. */
 function ownersBefore({ speaker: { view } }: ManyMembers): string[] {
   const left = [...view.decisions('layer2')].flatMap(([key, { ahead }]) =>
     ahead === undefined ? [] : [{ key, ahead }],
@@ -59,7 +59,10 @@ function ownersBefore({ speaker: { view } }: ManyMembers): string[] {
   return found.map(({ ahead }) => ahead)
 }
 
-/** From a fiftieth of them. */
+/**
+ * Estimates the CPU milliseconds to hash every pair of member and Service, by extrapolating from a fiftieth of the
+ * Services.
+ */
 function allHashesMs(): number {
   const names = Array.from({ length: CROWD.members }, (_, at) => `node${at}`)
   const beginMs = cpuMs()

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One real speaker with many Services, among members that are played: a list that the bench changes. */
+/**
+ * Fixture with one real speaker and many Services. The other members are simulated by a list that the benchmark
+ * modifies.
+ */
 import { Responder } from '../../src/l2/responder.ts'
 import { systemClock as clock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
@@ -14,7 +17,10 @@ import { SimReflex } from '../sim/neighbor-reflex.ts'
 import { linkOf, nameOf, SpeakerCluster } from '../sim/speaker-node-cluster.ts'
 import { SimLinks } from '../sim/wire.ts'
 
-/** `isChecked`: each Service has a health check, which a tenth of the members fail. */
+/**
+ * Size of the simulated cluster. With `hasHealthChecks`, each Service has a health check that a tenth of the members
+ * fail.
+ */
 export type Crowd = Readonly<{ members: number; services: number; isChecked: boolean }>
 
 export class ManyMembers {
@@ -39,7 +45,10 @@ export class ManyMembers {
     this.speaker = new Speaker({ ...flags, node: nameOf(0), source: api.open(), responder, log, membership })
   }
 
-  /** All members live but this one; null: all live. Resolves when the speaker has planned all Services again. */
+  /**
+   * Marks one member as dead and all others as alive, or all as alive for null. Resolves when the speaker has finished
+   * replanning.
+   */
   async lose(dead: string | null): Promise<void> {
     if (this.#dead) this.#roster.set(this.#dead)
     this.#dead = this.#all.find(({ name }) => name === dead)
@@ -68,10 +77,10 @@ export class ManyMembers {
   }
 }
 
-/** A speaker of ours that announces, in the network of the pool. */
+/** Returns the metadata of an announcing metallb-ts speaker that is attached to the pool's subnet. */
 function metadataOf(isHealthy: boolean): Metadata {
   const [bare, network] = [decodeMetadata(Uint8Array.of(0x4d, 0x62, 1)), parseCidr('10.20.0.0/16')]
-  if (!bare || !network) throw new TypeError('the sample cannot be read')
+  if (!bare || !network) throw new TypeError('cannot parse the sample metadata or CIDR')
   const gates = new Map([['8080/', isHealthy ? 'passing' : 'failing'] as const])
   return { ...bare, announces: true, networks: [network], gates }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the election costs one speaker with 10,000 Services among 1,000 members, in processor time. The bounds compare it
- * with a known piece of work in the same run: one hash for each Service and member, which MetalLB's election asks for.
+ * Measures the CPU time of the L2 election for one speaker with 10,000 Services and 1,000 members. The thresholds are
+ * relative to a reference workload in the same run: one hash per Service and member, which MetalLB's election requires.
  */
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
@@ -9,7 +9,7 @@ import { promisify } from 'node:util'
 import type { Figure } from './figure.ts'
 import type { ElectionCosts } from './many-members-run.ts'
 
-/** All hashes took 5 s on the machine on which 0.3 s, 0.5 s and 1.5 s were set as the goals. */
+/** The reference workload took 5 s on the machine on which the targets of 0.3 s, 0.5 s and 1.5 s were set. */
 const BOUNDS = { death: 0.06, checked: 0.1, start: 0.3 }
 
 export async function bench(): Promise<Figure[]> {
@@ -29,11 +29,11 @@ export async function bench(): Promise<Figure[]> {
     figure('first plan, if the objects arrive after the compilers are off', checked.startMs, BOUNDS.start),
     figure('a node dies, until its addresses are taken', plain.takenMs, BOUNDS.death / 3),
     figure('a node dies, until all is planned', plain.plannedMs, BOUNDS.death),
-    figure('the same with health checks', checked.plannedMs, BOUNDS.checked),
+    figure('a node dies, until all is planned, with health checks', checked.plannedMs, BOUNDS.checked),
   ]
 }
 
-/** With the young generation that bin/metallb gives a daemon. */
+/** Runs the worker with the young generation size that bin/metallb gives a daemon. */
 async function measure(kind: 'plain' | 'checked'): Promise<ElectionCosts> {
   const command = ['--max-semi-space-size=2', join(import.meta.dirname, 'many-members-run.ts'), kind]
   return JSON.parse((await promisify(execFile)(process.execPath, command)).stdout)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The measuring process of memberlist.bench.ts, in a sandbox: three agents of serf, of which one is killed.
- * Prints after how many milliseconds the first other agent called it dead.
+ * Worker process of memberlist.bench.ts, which runs in a sandbox. Starts three serf agents and kills one. Prints the
+ * milliseconds until the first surviving agent declares it dead.
  */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -16,7 +16,7 @@ const FIRST = '192.168.1.11'
 const PATIENCE_MS = 60_000
 const PROBE_MS = 1000
 
-const directory = sandboxDirectory() ?? assert.fail('this is run in a sandbox')
+const directory = sandboxDirectory() ?? assert.fail('this script must run in a sandbox')
 await settleIn()
 const plans = [11, 12, 13].map((last) => {
   const addresses = { address: `192.168.1.${last}`, mac: `02:00:00:00:00:${last}` }
@@ -36,11 +36,11 @@ async function agent(host: Host, name: string): Promise<Program> {
 const survivors = [await agent(first, 'first'), await agent(second, 'second')]
 const victim = await agent(third, 'victim')
 for (const survivor of survivors) await survivor.said('EventMemberJoin: victim', PATIENCE_MS)
-await sleep(Math.random() * PROBE_MS) // a node dies at any moment between two probes
+await sleep(Math.random() * PROBE_MS) // A node can fail at any point between two probes.
 const killedMs = monotonicMs()
 victim.signal('SIGKILL')
 const noticed = () => (survivors.some(({ log }) => log.includes('EventMemberFailed: victim')) ? true : undefined)
-await until(noticed, () => 'nobody calls the victim dead', PATIENCE_MS)
+await until(noticed, () => 'no surviving agent declared the killed agent dead', PATIENCE_MS)
 process.stdout.write(String(monotonicMs() - killedMs))
 for (const survivor of survivors) survivor.signal('SIGKILL')
 process.channel?.unref()

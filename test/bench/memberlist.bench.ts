@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The figure beside our fail-over. MetalLB's speakers take an address over when hashicorp/memberlist, with its timers for a
- * LAN, calls the owner dead. So they cannot be faster than this library, which runs here in the agents of serf.
+ * Measures the baseline for the failover benchmarks. MetalLB's speakers take over an address when hashicorp/memberlist,
+ * with its LAN timers, declares the owner dead. They cannot be faster than that library, which runs here inside serf
+ * agents.
  */
 import { join } from 'node:path'
 import { runScript } from '../lab/failover-sandbox.ts'
@@ -11,12 +12,12 @@ import { type Figure, median } from './figure.ts'
 
 const SCRIPT = join(import.meta.dirname, 'memberlist-scene.ts')
 const LIMIT_MS = 120_000
-/** Each takes about eight seconds. */
+/** Each round takes about eight seconds. */
 const ROUNDS = forExtent({ test: 1, bench: 3, record: 20 })
 
 export async function bench(): Promise<readonly Figure[]> {
   const times: number[] = []
-  // Each round has a new ring: with dead members in its list, the library waits twice as long.
+  // Each round uses a new cluster, because the library waits twice as long when it has dead members in its list.
   while (times.length < ROUNDS) times.push(Number(await runScript([SCRIPT], LIMIT_MS)))
   const name = 'hashicorp/memberlist, as in MetalLB: crash, another member calls it dead, p50'
   return [{ name, value: median(times), unit: 'ms', bound: null, note: allOf(times) }]

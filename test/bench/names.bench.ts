@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** From a decision of the fleet controller until its DNS server answers so, with 1,000 other names. */
+/**
+ * Measures the time from a routing decision of the fleet controller until its DNS server returns the new address, with
+ * 1,000 hostnames.
+ */
 import { Resolver } from 'node:dns/promises'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -23,7 +26,7 @@ const ADDRESSES = ['192.0.2.10', '192.0.2.60']
 
 const nameOf = (index: number) => `name-${index}.${ZONE}`
 
-/** Two clusters take turns in serving. */
+/** Moves one hostname back and forth between two clusters. */
 export async function bench(): Promise<readonly Figure[]> {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-names-'))
   const keys = await mountControlKeys(directory)
@@ -65,10 +68,10 @@ export async function bench(): Promise<readonly Figure[]> {
   }
 }
 
-/** Resolves when the server answers with this address. */
+/** Waits until the DNS server resolves `name` to `address`. */
 async function answered(name: string, address: string | undefined): Promise<void> {
   const resolver = new Resolver({ timeout: 1000, tries: 1 })
   resolver.setServers([`127.0.0.1:${PORT}`])
   const isSo = async () => (await resolver.resolve4(name).catch(() => []))[0] === address || undefined
-  await until(isSo, () => `${name} is not ${address}`)
+  await until(isSo, () => `${name} does not resolve to ${address}`)
 }

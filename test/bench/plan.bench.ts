@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a turn of the speaker's loop costs: both protocols planned, for one node, all Services or a single one. */
+/** Measures one planning pass of the speaker: L2 and BGP for one node, for all Services or for a single one. */
 import { performance } from 'node:perf_hooks'
 import type { Endpoint } from '../../src/model/endpoint.ts'
 import type { Service } from '../../src/model/service.ts'
@@ -15,7 +15,7 @@ const SERVICES = 10_000
 const RUNS = 5
 const CHANGES = 1000
 
-/** Milliseconds for 10,000 Services on 3, 10 and 100 nodes, and for one changed Service among them. */
+/** Returns milliseconds for 10,000 Services on 3, 10 and 100 nodes, and for one changed Service among them. */
 export async function bench(): Promise<Figure[]> {
   return [
     planned(3, 300),
@@ -37,7 +37,7 @@ function planned(nodes: number, bound: number | null): Figure {
   }
 }
 
-/** The mean over many changes, each of another Service that lost an endpoint. */
+/** Returns the mean milliseconds per change, where each change removes an endpoint from a different Service. */
 function oneChanged(nodes: number): number {
   const site = siteOf(nodes)
   const changed = askedOf(site)
@@ -51,7 +51,10 @@ function plan({ service: asked, endpoints }: Asked, site: Site): void {
   planBgp(asked, endpoints, site)
 }
 
-/** Two advertisements of each sort and two routers, as a cluster with both protocols has them. */
+/**
+ * Returns a planning context with two L2 advertisements, two BGP advertisements and two peers, typical of a cluster
+ * that uses both protocols.
+ */
 function siteOf(count: number): Site {
   const names = Array.from({ length: count }, (_, at) => `worker-${at}.example.org`)
   const sketch = {

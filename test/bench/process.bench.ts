@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The bundle as processes: what the daemons cost, and how long 10,000 Services keep a starting controller. */
+/**
+ * Runs the bundled daemons as processes, and measures their startup time and memory, including a controller start with
+ * 10,000 Services.
+ */
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,10 +15,10 @@ import { type Figure, median } from './figure.ts'
 
 const SERVICES = 10_000
 const ROUNDS = forExtent({ test: 3, bench: 5, record: 5 })
-/** Long enough for what only the start needed to be gone (src/programs/daemon/daemon.ts). */
+/** Long enough for the daemon to release its startup memory (src/programs/daemon/daemon.ts). */
 const SETTLE_MS = 6000
 
-/** A speaker without work, and a controller with a lot of it. */
+/** Measures an idle speaker and a controller with 10,000 Services. */
 export async function bench(): Promise<readonly Figure[]> {
   await bundle()
   const directory = mkdtempSync(join(tmpdir(), 'metallb-bench-'))
@@ -78,7 +81,7 @@ async function controllerFigures(manifests: string): Promise<readonly Figure[]> 
   ]
 }
 
-/** Milliseconds from a new Service's file to the status that the controller wrote for it. */
+/** Returns the milliseconds from creating a Service's manifest file until the controller has written its status. */
 async function oneMore(manifests: string, name: string): Promise<number> {
   const incoming = `${manifests}.incoming`
   writeFileSync(incoming, JSON.stringify(service(name)))
@@ -92,7 +95,7 @@ function statusOf(manifests: string, name: string): string {
   return join(manifests, `.status/services/default.${name}.json`)
 }
 
-/** Waits until the file is there with an address in it; throws after a minute. */
+/** Waits until the status file exists and contains an address. Throws after one minute. */
 async function appears(file: string): Promise<void> {
   for (const end = performance.now() + 60_000; performance.now() < end; await sleep(1)) {
     const text = readIfThere(file)

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb status` and `explain` of the bundle, start to end, while the controller has 2,000 Services. */
+/**
+ * Measures the run time of the bundled `metallb status` and `metallb explain` against a controller with 2,000 Services.
+ */
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,7 +15,7 @@ const SERVICES = 2000
 const ROUNDS = 7
 const BOUND_MS = 300
 
-/** The last Service has no address, so changes are tried for it. */
+/** The last Service gets no address, so that `explain` has to search for a remediation. */
 export async function bench(): Promise<readonly Figure[]> {
   await bundle()
   const directory = mkdtempSync(join(tmpdir(), 'metallb-questions-'))
@@ -46,7 +48,8 @@ function metallb(kind: string, spec: object): object {
 function objects(): readonly object[] {
   const spec = { type: 'LoadBalancer', ports: [{ port: 80 }] }
   return [
-    metallb('IPAddressPool', { addresses: ['10.0.0.0-10.0.7.207'] }), // one for each but the last
+    // Enough addresses for all Services except the last.
+    metallb('IPAddressPool', { addresses: ['10.0.0.0-10.0.7.207'] }),
     metallb('L2Advertisement', {}),
     { apiVersion: 'v1', kind: 'Node', metadata: { name: 'node-1' } },
     ...Array.from({ length: SERVICES + 1 }, (_, at) => {
@@ -64,9 +67,9 @@ async function answerMs(run: string, ...command: readonly string[]): Promise<num
     const ended = promisify(execFile)(LAUNCHER, [...command, '--run-dir', run], { maxBuffer: 2 ** 24 })
     const { code } = await ended.then(
       () => ({ code: 0 }),
-      (thrown: { code: number }) => thrown, // status 1: a Service has no address
+      (thrown: { code: number }) => thrown, // Exit status 1 is expected, because one Service has no address.
     )
-    if (code !== 1) throw new Error(`${command.join(' ')} ended with status ${code}`)
+    if (code !== 1) throw new Error(`${command.join(' ')} exited with status ${code}`)
     times.push(performance.now() - began)
   }
   return median(times)

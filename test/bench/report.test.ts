@@ -7,19 +7,19 @@ import { bestOf, isBeyond, isWorthAnotherRun, report, withRun } from './report.t
 const figure = (value: number, bound: number | null): Figure => ({ name: 'ready', value, unit: 'ms', bound })
 
 const CASES: [string, number, number | null, number, boolean][] = [
-  ['at its bound', 150, 150, 1, false],
-  ['above its bound', 151, 150, 1, true],
-  ['within twice its bound', 300, 150, 2, false],
-  ['above twice its bound', 301, 150, 2, true],
-  ['for information', 9000, null, 1, false],
-  ['not measured', Number.NaN, 150, 2, true],
-  ['nothing allowed, something there', 1, 0, 2, true],
+  ['is false for a value equal to the threshold', 150, 150, 1, false],
+  ['is true for a value above the threshold', 151, 150, 1, true],
+  ['is false for twice the threshold with a tolerance of 2', 300, 150, 2, false],
+  ['is true above twice the threshold with a tolerance of 2', 301, 150, 2, true],
+  ['is false for a measurement without a threshold', 9000, null, 1, false],
+  ['is true for a failed measurement (NaN)', Number.NaN, 150, 2, true],
+  ['is true for any value above a threshold of 0, regardless of the tolerance', 1, 0, 2, true],
 ]
 for (const [name, value, bound, tolerance, beyond] of CASES) {
-  test(`a figure ${name}`, () => assert.equal(isBeyond(figure(value, bound), tolerance), beyond))
+  test(`exceedsThreshold ${name}`, () => assert.equal(isBeyond(figure(value, bound), tolerance), beyond))
 }
 
-test('the report ends with what tools/test.ts counts', () => {
+test('formatReport marks failed measurements and ends with the summary line that tools/test.ts parses', () => {
   const lines = report([figure(10, 20), figure(30, 20), figure(9, null)], 1).split('\n')
   assert.equal(lines.at(-2), '1 within bounds, 1 beyond')
   assert.deepEqual(
@@ -28,7 +28,7 @@ test('the report ends with what tools/test.ts counts', () => {
   )
 })
 
-test('runs are recorded newest first, below the words of the page', () => {
+test('prependRun records benchmark runs newest first, below the document header', () => {
   const run = { machine: '2 cores', figures: [figure(12.345, 150)] }
   const once = withRun('', { ...run, date: '2026-01-01', commit: 'aaa' })
   const twice = withRun(once, { ...run, date: '2026-01-02', commit: 'bbb' })
@@ -37,7 +37,7 @@ test('runs are recorded newest first, below the words of the page', () => {
   assert.ok(twice.endsWith(once.slice(once.indexOf('## '))))
 })
 
-test('of several runs each figure is the best one, and says so', () => {
+test('mergeRuns keeps the best value of each measurement and notes the number of runs', () => {
   const noted = { ...figure(20, 10), name: 'answer', note: 'against 5 µs' }
   const twice = bestOf([noted, figure(5, null)], [{ ...noted, value: 12 }, figure(7, null)], 2)
   assert.deepEqual(
@@ -58,15 +58,15 @@ test('of several runs each figure is the best one, and says so', () => {
 })
 
 const MISSES: [string, number[], number][] = [
-  ['in the first run', [1, 0, 0], 1],
-  ['in the second', [0, 2, 1], 2],
-  ['in the last', [0, 0, 3], 3],
-  ['in none', [0, 0, 0], 0],
-  ['not measured in the first run', [Number.NaN, 0, 1], Number.NaN],
-  ['not measured in the last', [0, 4, Number.NaN], Number.NaN],
+  ['violation in the first run', [1, 0, 0], 1],
+  ['worst violation in the second run', [0, 2, 1], 2],
+  ['violation in the last run', [0, 0, 3], 3],
+  ['no violation', [0, 0, 0], 0],
+  ['NaN in the first run', [Number.NaN, 0, 1], Number.NaN],
+  ['NaN in the last run', [0, 4, Number.NaN], Number.NaN],
 ]
 for (const [name, values, worst] of MISSES) {
-  test(`what may never happen is a miss if it did in one of several runs: ${name}`, () => {
+  test(`mergeRuns keeps the worst value of a measurement with a threshold of 0: ${name}`, () => {
     const [first = [], ...others] = values.map((value) => [{ ...figure(value, 0), note: 'seen' }])
     const [kept] = others.reduce<readonly Figure[]>((before, after, at) => bestOf(before, after, at + 2), first)
     assert.equal(kept?.value, worst)
@@ -75,7 +75,7 @@ for (const [name, values, worst] of MISSES) {
   })
 }
 
-test('there is another run for what a busy machine makes longer, and none for what may never happen', () => {
+test('shouldRerun is true for a timing above its threshold and false for a threshold of 0', () => {
   const figures = [figure(301, 150), figure(Number.NaN, 150), figure(300, 150), figure(9000, null)]
   assert.deepEqual(
     [...figures, figure(1, 0), figure(Number.NaN, 0)].map((one) => isWorthAnotherRun(one, 2)),
@@ -83,6 +83,6 @@ test('there is another run for what a busy machine makes longer, and none for wh
   )
 })
 
-test('the median is the middle', () => {
+test('median returns the middle value of an unsorted list', () => {
   assert.equal(median([9, 1, 5, 100, 2]), 5)
 })

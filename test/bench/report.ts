@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Figures as people read them, on the terminal and in docs/dev/benchmarks.md. */
+/** Formats benchmark measurements for the terminal and for docs/dev/benchmarks.md. */
 import type { Figure } from './figure.ts'
 
-/** Where and when figures were measured. `machine` is a kind, never a name. */
+/**
+ * The measurements of one benchmark run with its date and commit. `machine` describes the hardware and never contains a
+ * hostname.
+ */
 export type Run = Readonly<{ date: string; commit: string; machine: string; figures: readonly Figure[] }>
 
 const OF_RUNS = /(?:, )?(?:best|worst) of \d+ runs$/
@@ -14,23 +17,29 @@ page. Smaller figures are better. A run fails if a figure is above its bound. \`
 because machines differ. Figures without a unit are ratios of two measurements in the same run, or counts.
 `
 
-/** True where the figure is above its bound times `tolerance`. */
+/** Reports whether the measurement exceeds its threshold multiplied by `tolerance`. */
 export function isBeyond({ value, bound }: Figure, tolerance: number): boolean {
-  // Not `value > …`: a figure that could not be measured (NaN) is no good one.
+  // Do not use `value > …`: a failed measurement (NaN) must also exceed the threshold.
   return bound !== null && !(value <= bound * tolerance)
 }
 
-/** True where nothing at all is allowed: a count of what may never happen, and no time that a busy machine makes longer. */
+/**
+ * Reports whether the measurement counts events that must never happen (threshold 0), as opposed to a time that machine
+ * load can inflate.
+ */
 function isPromise({ bound }: Figure): boolean {
   return bound === 0
 }
 
-/** True where a figure is beyond its bound and may have been so because of what else the machine did. */
+/** Reports whether a measurement exceeds its threshold and could have done so because of other load on the machine. */
 export function isWorthAnotherRun(figure: Figure, tolerance: number): boolean {
   return isBeyond(figure, tolerance) && !isPromise(figure)
 }
 
-/** Of each figure the smaller value, out of `runs` runs so far; but of a promise the larger one, as one miss breaks it. */
+/**
+ * Merges the measurements of `runs` runs by keeping the smaller value of each. For a threshold of 0 it keeps the larger
+ * value, because one violation is a failure.
+ */
 export function bestOf(before: readonly Figure[], after: readonly Figure[], runs: number): readonly Figure[] {
   return before.map((figure) => {
     const again = after.find(({ name }) => name === figure.name) ?? figure
@@ -48,11 +57,11 @@ export function bestOf(before: readonly Figure[], after: readonly Figure[], runs
 }
 
 function worse(one: Figure, other: Figure): Figure {
-  // What could not be measured (NaN) is worst.
+  // A failed measurement (NaN) is the worst value.
   return one.value >= other.value || Number.isNaN(one.value) ? one : other
 }
 
-/** A table for the terminal, and the line that tools/test.ts counts by. */
+/** Formats the measurements as a terminal table, followed by the summary line that tools/test.ts parses. */
 export function report(figures: readonly Figure[], tolerance: number): string {
   const width = Math.max(0, ...figures.map(({ name }) => name.length))
   const lines = figures.map((figure) => {
@@ -70,7 +79,10 @@ export function report(figures: readonly Figure[], tolerance: number): string {
   return [...lines, ...rule, `${bounded.length - beyond} within bounds, ${beyond} beyond`, ''].join('\n')
 }
 
-/** docs/dev/benchmarks.md with this run on top of the others; `page` is '' where there is none yet. */
+/**
+ * Returns the text of docs/dev/benchmarks.md with this run inserted above the earlier ones. `document` is '' if the
+ * file does not exist yet.
+ */
 export function withRun(page: string, run: Run): string {
   const text = page === '' ? HEAD : page
   const newest = text.indexOf('\n## ')
@@ -95,7 +107,7 @@ function amount(value: number, unit: string): string {
   return unit === '' ? text : `${text} ${unit}`
 }
 
-/** About three digits that mean something. */
+/** Returns number format options for about three significant digits. */
 function precision(value: number): Intl.NumberFormatOptions {
   if (value < 0.1) return { maximumSignificantDigits: 2 }
   const digits = Number.isInteger(value) || value >= 100 ? 0 : value >= 10 ? 1 : 2

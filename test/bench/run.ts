@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `make bench`: every *.bench.ts beside this file, and the exit status 1 if a figure is beyond its bound.
- * `--tolerance 2` allows twice the bound, and `--brief` measures for less long; `--record` adds the run to
- * docs/dev/benchmarks.md; names pick benches; `--folder bench-cluster` takes those of another folder of test/.
+ * Implements `make bench`. Runs every *.bench.ts in this directory and exits with status 1 if a measurement exceeds its
+ * threshold. `--tolerance 2` allows twice the threshold, `--brief` shortens the measurements, and `--record` adds the
+ * run to docs/dev/benchmarks.md. Positional arguments select benchmarks by name, and `--folder` selects another
+ * directory under test/.
  */
 import { execFileSync, fork } from 'node:child_process'
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
@@ -37,12 +38,12 @@ async function measure(file: string): Promise<readonly Figure[]> {
     child.on('message', (message: readonly Figure[]) => (figures = message))
     child.on('exit', (code) => {
       if (figures !== undefined && code === 0) resolve(figures)
-      else reject(new Error(`${file} ended with status ${code} and ${figures ? 'figures' : 'no figures'}`))
+      else reject(new Error(`${file} exited with status ${code} and ${figures ? 'figures' : 'no figures'}`))
     })
   })
 }
 
-/** The kind of machine and how busy it was, for comparing runs; nothing that names it. */
+/** Describes the machine type and its load, for comparing runs. The result does not identify the machine. */
 function machine(load: number): string {
   const model = cpus()[0]?.model.trim() ?? 'unknown processor'
   const linux = `Linux ${release().split('.').slice(0, 2).join('.')}`
@@ -50,16 +51,16 @@ function machine(load: number): string {
 }
 
 /**
- * Whatever else runs on the machine can only make a time larger, so a bench beyond a bound is measured again, twice at
- * most, and each of its figures is the best of its runs; the note says so. Not so what may never happen: once is too
- * often, so there is no other run for its sake, and its figure is the worst of those that there are.
+ * Runs a benchmark, and repeats it up to two times while a measurement exceeds its threshold. Other load on the machine
+ * can only increase a time, so each measurement is the best of its runs, as its note states. Measurements with a
+ * threshold of 0 are the exception: they never cause a repeat, and the worst value is kept.
  */
 async function measureFairly(file: string, allowed: number): Promise<readonly Figure[]> {
   let best = await measure(file)
   for (let runs = 2; runs <= RUNS; runs++) {
     const beyond = best.filter((figure) => isWorthAnotherRun(figure, allowed))
     if (beyond.length === 0) break
-    process.stderr.write(`${file}, once more for:\n${report(beyond, allowed)}`)
+    process.stderr.write(`${file}, repeating for:\n${report(beyond, allowed)}`)
     best = bestOf(best, await measure(file), runs)
   }
   return best

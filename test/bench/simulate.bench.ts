@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb simulate` of the bundle as users run it: a large cluster from files, and how long the smallest one takes. */
+/**
+ * Measures the bundled `metallb simulate` as users run it, on the manifests of a large cluster and of a minimal one.
+ */
 import { spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,7 +15,7 @@ const NODES = 100
 const ADVERTISEMENTS = 20
 const STARTS = 5
 
-/** Seconds and the peak of the resident set of one large run; milliseconds of a small one, start to end. */
+/** Returns the seconds and peak RSS of one large run, and the milliseconds of a minimal run from start to exit. */
 export async function bench(): Promise<readonly Figure[]> {
   await bundle()
   const directory = mkdtempSync(join(tmpdir(), 'metallb-simulate-'))
@@ -48,11 +50,11 @@ async function run(directory: string): Promise<Run> {
     peakKb = Math.max(peakKb, residentKb(child.pid))
   })
   const code = await new Promise((resolve) => child.on('close', resolve))
-  if (code !== 0) throw new Error(`simulate ended with status ${String(code)}`)
+  if (code !== 0) throw new Error(`simulate exited with status ${String(code)}`)
   return { ms: performance.now() - started, peakMb: peakKb / 1024, outputMb: bytes / 1e6 }
 }
 
-/** VmHWM is the peak so far, so the last look tells all but what comes after the output. */
+/** Returns VmHWM, the peak RSS so far, in kB. The last sample therefore misses only growth after the final output. */
 function residentKb(pid: number | undefined): number {
   try {
     return Number(/VmHWM:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0)

@@ -10,62 +10,72 @@ function samples(seconds: number, valueAt: (second: number) => number): Sample[]
   return Array.from({ length: seconds + 1 }, (_, second) => ({ atMs: second * SECOND_MS, value: valueAt(second) }))
 }
 
-/** Between -1 and 1, the same in every run. */
+/** Returns deterministic pseudo-random noise between -1 and 1. */
 function noise(second: number): number {
   return ((((second * 2_654_435_761) % 4_294_967_296) + 4_294_967_296) % 4_294_967_296) / 2_147_483_648 - 1
 }
 
-/** From 0 up to 1 within `period` seconds, and down at once, as a heap between two collections. */
+/** Rises from 0 to 1 over `period` seconds and then drops, like a heap between two garbage collections. */
 const tooth = (second: number, period: number) => (second % period) / period
 
-/** Megabytes. */
+/** Allowance for a memory metric in megabytes. */
 const MEMORY: Allowance = { perHour: 3, wave: { height: 2, hours: 1 / 60 } }
 
-/** Name, length in seconds, value at a second, whether that is a rise. */
+/** Each case has a name, a duration in seconds, the value at each second, and whether growth is detected. */
 const CASES: [string, number, (second: number) => number, boolean][] = [
   ['flat', HOUR_S, () => 70, false],
-  ['flat with noise', HOUR_S, (s) => 70 + 2 * noise(s), false],
+  ['ignores noise around a constant value', HOUR_S, (s) => 70 + 2 * noise(s), false],
   ['falling', HOUR_S, (s) => 70 - (10 * s) / HOUR_S, false],
-  ['rising by 10 MB an hour', HOUR_S, (s) => 70 + (10 * s) / HOUR_S, true],
-  ['rising by 10 MB an hour, with noise', HOUR_S, (s) => 70 + (10 * s) / HOUR_S + 2 * noise(s), true],
-  ['rising by 2 MB an hour: too little to matter', HOUR_S, (s) => 70 + (2 * s) / HOUR_S, false],
-  ['a saw-tooth of half a minute', HOUR_S, (s) => 70 + 8 * tooth(s, 30), false],
-  ['a saw-tooth of seven minutes', HOUR_S, (s) => 70 + 8 * tooth(s, 420), false],
-  ['a saw-tooth longer than half the run', HOUR_S, (s) => 70 + 8 * tooth(s + 300, 2400), false],
-  ['a saw-tooth that rises by 20 MB an hour', HOUR_S, (s) => 70 + 8 * tooth(s, 60) + (20 * s) / HOUR_S, true],
-  ['warm-up of ten minutes, then flat', HOUR_S, (s) => 90 - 30 * Math.exp(-s / 200) + noise(s), false],
-  ['warm-up, then a leak', HOUR_S, (s) => 80 - 30 * Math.exp(-s / 200) + (12 * s) / HOUR_S + noise(s), true],
-  ['a step in the first half', HOUR_S, (s) => (s < 1700 ? 70 : 85) + noise(s), false],
-  ['steps all along', HOUR_S, (s) => 70 + 2 * Math.floor(s / 300) + noise(s), true],
-  ['30 s, flat with noise', 30, (s) => 70 + noise(s), false],
-  ['30 s, a saw-tooth of 7 s', 30, (s) => 70 + 4 * tooth(s, 7), false],
-  ['30 s, 0.1 MB more a second: the flank of a wave', 30, (s) => 70 + 0.1 * s, false],
-  ['ten minutes, 0.1 MB more a minute: too long for a flank', 600, (s) => 70 + s / 600, true],
-  ['30 s, 1 MB more a second', 30, (s) => 70 + s + noise(s), true],
+  ['detects growth of 10 MB per hour', HOUR_S, (s) => 70 + (10 * s) / HOUR_S, true],
+  ['detects noisy growth of 10 MB per hour', HOUR_S, (s) => 70 + (10 * s) / HOUR_S + 2 * noise(s), true],
+  ['ignores growth of 2 MB per hour, which is below the allowance', HOUR_S, (s) => 70 + (2 * s) / HOUR_S, false],
+  ['ignores a sawtooth with a period of 30 s', HOUR_S, (s) => 70 + 8 * tooth(s, 30), false],
+  ['ignores a sawtooth with a period of seven minutes', HOUR_S, (s) => 70 + 8 * tooth(s, 420), false],
+  ['ignores a sawtooth with a period longer than half the run', HOUR_S, (s) => 70 + 8 * tooth(s + 300, 2400), false],
+  ['detects growth of 20 MB per hour under a sawtooth', HOUR_S, (s) => 70 + 8 * tooth(s, 60) + (20 * s) / HOUR_S, true],
+  [
+    'ignores a ten-minute warm-up followed by a constant value',
+    HOUR_S,
+    (s) => 90 - 30 * Math.exp(-s / 200) + noise(s),
+    false,
+  ],
+  [
+    'detects a leak that continues after the warm-up',
+    HOUR_S,
+    (s) => 80 - 30 * Math.exp(-s / 200) + (12 * s) / HOUR_S + noise(s),
+    true,
+  ],
+  ['ignores a step in the first half of the run', HOUR_S, (s) => (s < 1700 ? 70 : 85) + noise(s), false],
+  ['detects repeated steps throughout the run', HOUR_S, (s) => 70 + 2 * Math.floor(s / 300) + noise(s), true],
+  ['ignores noise in a 30 s run', 30, (s) => 70 + noise(s), false],
+  ['ignores a 7 s sawtooth in a 30 s run', 30, (s) => 70 + 4 * tooth(s, 7), false],
+  ['ignores 0.1 MB per second in a 30 s run, which normal oscillation can explain', 30, (s) => 70 + 0.1 * s, false],
+  ['detects 0.1 MB per minute in a ten-minute run, which outlasts normal oscillation', 600, (s) => 70 + s / 600, true],
+  ['detects 1 MB per second in a 30 s run', 30, (s) => 70 + s + noise(s), true],
 ]
 for (const [name, seconds, valueAt, rises] of CASES) {
-  test(`slope: ${name}`, () => {
+  test(`leak detection ${name}`, () => {
     const slope = slopeOf(samples(seconds, valueAt))
     assert.equal(isRising(slope, MEMORY), rises, JSON.stringify(slope))
   })
 }
 
-test('slope: of a line it is the line’s, without noise', () => {
+test('computeSlope returns the exact slope and no noise for samples on a straight line', () => {
   const { perHour, noisePerHour, hours } = slopeOf(samples(HOUR_S, (s) => 5 + s / 100))
   assert.ok(Math.abs(perHour - 36) < 1e-6 && noisePerHour < 1e-6, `${perHour} ± ${noisePerHour}`)
   assert.equal(hours, 0.5)
 })
 
-test('slope: the noise covers what chance does to flat samples', () => {
+test('computeSlope estimates enough noise to cover the random slope of constant samples', () => {
   let beyond = 0
   for (let run = 0; run < 200; run++) {
     const { perHour, noisePerHour } = slopeOf(samples(120, (s) => noise(s + 1000 * run)))
     if (Math.abs(perHour) > noisePerHour) beyond++
   }
-  assert.ok(beyond <= 2, `${beyond} of 200`)
+  assert.ok(beyond <= 2, `${beyond} of 200 slopes exceed the noise estimate`)
 })
 
-test('slope: of too few samples, or of one moment, there is none', () => {
+test('computeSlope throws for too few samples or for samples with identical timestamps', () => {
   assert.throws(() => slopeOf(samples(10, () => 1)), RangeError)
   assert.throws(() => slopeOf(Array.from({ length: 40 }, () => ({ atMs: 5, value: 1 }))), RangeError)
 })

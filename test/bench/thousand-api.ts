@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Plays an API server with TLS: it lists fixed objects, sends the events that it is given, and accepts every write. */
+/**
+ * Stub API server with TLS. It lists fixed objects, sends the watch events that it is given, and accepts every write.
+ */
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
@@ -11,19 +13,19 @@ type Listed = Readonly<{ metadata: object; [section: string]: unknown }>
 const HOUR_MS = 3_600_000
 
 export class PlayedApi {
-  /** Number of requests that were no GET, and the time of the last one. */
+  /** Number of requests other than GET, and the time of the last one. */
   writes = 0
   writtenMs = 0
   readonly #lists: ReadonlyMap<string, string>
   readonly #watches = new Map<ServerResponse, string>()
   #version = 200_000
 
-  /** `objects`: by the plural of their resource. */
+  /** `objects` maps the plural resource name to the objects to list. */
   constructor(objects: Readonly<Record<string, readonly unknown[]>>) {
     this.#lists = new Map(Object.entries(objects).map(([plural, items]) => [plural, this.#listOf(items)]))
   }
 
-  /** Returns a kubeconfig for it. */
+  /** Starts the server and returns a kubeconfig for it. */
   async listen(address: string, port: number): Promise<string> {
     const validity = { notBeforeMs: Date.now() - HOUR_MS, notAfterMs: Date.now() + HOUR_MS }
     const identity = await makeCertificate({ commonName: 'api', dnsNames: ['api'] }, validity)

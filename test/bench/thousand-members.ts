@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Plays all members of a ring but one, as far as that one can tell: they answer its pings, exchange their list with it,
- * ping it once a second, and repeat news as often as real members do. Those that it watches run real watches.
- * They remember an earlier process of it, as in a rolling update.
+ * Simulates all members of a memberlist except one real speaker, as far as that speaker can observe. The members ack
+ * its pings, serve push/pull, ping it once per second, and retransmit broadcasts as often as real members do. Its BFD
+ * mesh peers run real BFD sessions. The members know an earlier instance of the speaker, as in a rolling update.
  */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -38,7 +38,7 @@ export class PlayedRing {
   readonly #watches: Watches[] = []
   readonly #watched: readonly string[]
   readonly #told = Promise.withResolvers<Metadata>()
-  /** What the real speaker says about itself. The played ones say the same. */
+  /** Metadata of the real speaker, on which the simulated members base theirs. */
   #own: Metadata | null = null
 
   constructor(plan: PlayedRingPlan) {
@@ -50,7 +50,7 @@ export class PlayedRing {
     )
   }
 
-  /** Binds the sockets. Each member says `own` about itself, with a start and a MAC address of its own. */
+  /** Binds the sockets. Each member advertises `metadata` with a distinct instance ID and MAC address. */
   async open(own: Metadata): Promise<void> {
     const { others, port } = this.#plan
     const network = openNetwork()
@@ -82,7 +82,7 @@ export class PlayedRing {
     await network.listenStreams({ local: { address: '0.0.0.0', port }, onReceived, onFault })
   }
 
-  /** Begins to ping and to watch the real speaker, when it has appeared. */
+  /** Waits until the real speaker has joined, then starts pinging it and starts the BFD sessions. */
   async begin(): Promise<void> {
     const { real, key } = this.#plan
     const { watchPort: port, start } = await this.#told.promise
@@ -101,12 +101,15 @@ export class PlayedRing {
     }, LAN.probeIntervalMs)
   }
 
-  /** Whether all watches with the real speaker are up. */
+  /** Whether all BFD mesh sessions with the real speaker are up. */
   get isWatched(): boolean {
     return this.#watches.every((watches) => watches.isUp(this.#plan.real.name))
   }
 
-  /** The speaker of a node that the real one does not watch leaves, and another one joins there and announces. */
+  /**
+   * Simulates a speaker restart on a node that is not a BFD peer of the real speaker: the old instance leaves, and a
+   * new one joins and starts announcing.
+   */
   async replace(nth: number): Promise<void> {
     const member = this.#played.filter((one) => !this.#watched.includes(one.member.name))[nth]?.member
     assert(member)
@@ -119,7 +122,9 @@ export class PlayedRing {
     }
   }
 
-  /** Each member sends news a certain number of times, so each receives it as often. */
+  /**
+   * Sends a broadcast as often as the retransmit limit, which is how often each member of a real cluster receives it.
+   */
   async #spread(news: GossipMessage): Promise<void> {
     for (let left = retransmitLimit(LAN.retransmitMult, this.#played.length + 1); left > 0; left--) {
       this.#send(this.#any(), news)
@@ -148,7 +153,9 @@ export class PlayedRing {
   }
 
   #any(): Played {
-    return this.#played[Math.floor(Math.random() * this.#played.length)] ?? assert.fail('nobody is played')
+    return (
+      this.#played[Math.floor(Math.random() * this.#played.length)] ?? assert.fail('there are no simulated members')
+    )
   }
 
   #send({ socket }: Played, message: GossipMessage): void {

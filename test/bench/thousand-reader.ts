@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The least that a program can do with the events of a cluster: it watches them at this URL, and parses each. */
+/**
+ * Baseline for event processing cost: watches Services and EndpointSlices at the given URL and only parses each event.
+ */
 import { once } from 'node:events'
 import { get } from 'node:https'
 import { createInterface } from 'node:readline'

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The measuring process of thousand.bench.ts, in a sandbox. One real speaker has 10,000 Services and 999 played members,
- * two others have no Services, and 999 or two played members. This process plays the members and the API servers. Its argument
- * is what starts `metallb`; prints Costs as JSON.
+ * Worker process of thousand.bench.ts, which runs in a sandbox. One real speaker has 10,000 Services and 999 simulated
+ * members. Two others have no Services, and 999 and two simulated members respectively. This process simulates the
+ * members and the API servers. Its argument is the path of the `metallb` launcher, and it prints `Costs` as JSON.
  */
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -26,7 +26,7 @@ import { processorMs } from './processor-time.ts'
 import { PlayedApi } from './thousand-api.ts'
 import { PlayedRing } from './thousand-members.ts'
 
-/** Processor time of the large speaker, and of what it is compared with. */
+/** CPU milliseconds of the speaker in the large cluster and of the process that it is compared with. */
 export type Beside = Readonly<{ ms: number; besideMs: number }>
 export type Costs = Readonly<
   Record<'rest' | 'service' | 'slice' | 'replaced', Beside> & Record<'workingSetMb' | 'writtenMs', number>
@@ -37,14 +37,17 @@ type Cluster = Readonly<{ api: PlayedApi; ring: PlayedRing; speaker: Program; ur
 const SERVICES = 10_000
 const HERE = '192.168.1.1'
 const SECRET = 'the secret of the bench'
-/** Events come one by one, so that each finds the process asleep. */
+/** Events are spaced out so that each one has to wake the process. */
 const EVENT_MS = 20
-/** Processor time in two seconds below which the work of the start is over. */
+/** Startup work is considered finished when a speaker uses less CPU time than this in two seconds. */
 const CALM_MS = 100
-/** Each takes four seconds. The median counts, since the exchange of all members falls into one of them now and then. */
+/**
+ * Each round takes four seconds. The median is used, because a push/pull of all members occasionally falls into a
+ * round.
+ */
 const REPLACED = forExtent({ test: 3, bench: 5, record: 11 })
 const [, , LAUNCHER = ''] = process.argv
-const DIRECTORY = sandboxDirectory() ?? assert.fail('this is run in a sandbox')
+const DIRECTORY = sandboxDirectory() ?? assert.fail('this script must run in a sandbox')
 
 function hostPlan(nth: number) {
   const routes = [{ to: '172.16.0.0/12', via: HERE }]
@@ -73,7 +76,8 @@ async function openCluster(host: Host, nth: number, size: Readonly<{ nodes: numb
   writeFileSync(join(home, 'kubeconfig'), await api.listen(HERE, 6440 + nth))
   writeFileSync(join(home, 'secretkey'), SECRET)
   const ring = new PlayedRing({ real: host.plan, others, port, key: ringKey(Buffer.from(SECRET)) })
-  // Members in the network of the pool would get all addresses, so only a ring without any Service tells of it.
+  // Members in the pool's subnet would win all addresses, so they advertise that subnet only in a cluster without
+  // Services.
   const networks = size.nodes > 3 && size.services === 0 ? [parseCidr('198.18.0.0/15') ?? assert.fail()] : []
   await ring.open({ ...PLAIN_SPEAKER, watchPort, networks })
   const flags = Object.entries({
@@ -91,12 +95,12 @@ async function openCluster(host: Host, nth: number, size: Readonly<{ nodes: numb
   await ring.begin()
   await until(
     () => ring.isWatched || undefined,
-    () => `Not all watches are up. ${speaker.describe()}`,
+    () => `Not all BFD sessions are up. ${speaker.describe()}`,
   )
   return { api, ring, speaker, url: `https://${HERE}:${6440 + nth}` }
 }
 
-/** Processor time of each program during the work, and the time that has passed. */
+/** Returns the CPU time that each process uses during `work`, and the elapsed time. */
 async function during(programs: readonly Program[], work: () => Promise<void>) {
   const [before, startMs] = [programs.map(({ pid }) => processorMs(pid)), performance.now()]
   await work()
@@ -104,7 +108,10 @@ async function during(programs: readonly Program[], work: () => Promise<void>) {
   return { usedMs, passedMs: performance.now() - startMs }
 }
 
-/** Resolves when the work of the start is over. A speaker that never rests shows in the figures. */
+/**
+ * Waits up to 30 s for the speaker's startup work to finish. A speaker that never becomes idle shows up in the
+ * measurements.
+ */
 async function calm(speaker: Program): Promise<void> {
   for (let looks = 0; looks < 15; looks++) {
     const { usedMs } = await during([speaker], () => sleep(2000))
@@ -112,7 +119,10 @@ async function calm(speaker: Program): Promise<void> {
   }
 }
 
-/** Milliseconds in a second: the median of several, in some of which garbage of the start is still collected. */
+/**
+ * Returns idle CPU milliseconds per second. It uses the median of several seconds, because some still include garbage
+ * collection from startup.
+ */
 async function atRest(large: Program, small: Program): Promise<Beside> {
   const seconds = []
   while (seconds.length < 7) seconds.push(await during([large, small], () => sleep(1000)))
@@ -131,18 +141,21 @@ async function comesAndGoes(api: PlayedApi, index: number): Promise<void> {
   for (const step of steps) await sleep(EVENT_MS).then(step)
 }
 
-/** A Pod of one of 50 Services without a load balancer moves. */
+/** Sends an EndpointSlice update for one of 50 Services that are not of type LoadBalancer. */
 async function podMoves(api: PlayedApi, nth: number): Promise<void> {
   await sleep(EVENT_MS)
   api.slice('MODIFIED', { ...slice(2 * SERVICES + (nth % 50)), endpoints: slice(nth).endpoints })
 }
 
-/** The time until the speaker has written all about its third of 300 new Services. */
+/**
+ * Returns the milliseconds until the speaker has written the status objects and events for its third of 300 new
+ * Services.
+ */
 async function writing({ api, speaker }: Cluster): Promise<number> {
   const [startMs, before] = [performance.now(), api.writes]
   for (let index = 0; index < 300; index++) api.service('ADDED', service(index))
   for (let index = 0; index < 300; index++) api.slice('ADDED', slice(index))
-  // Two requests for each status object, and the events.
+  // Each status object takes two requests, and events add more.
   const isDone = () => api.writes - before > 180 && performance.now() - api.writtenMs > 500
   await until(
     () => isDone() || undefined,
@@ -158,11 +171,11 @@ async function measure({ api, ring, speaker, url }: Cluster, empty: Cluster, sma
   await reader.said('ready')
   await calm(speaker)
   const rest = await atRest(speaker, small.speaker)
-  /** Of one step, without what the speaker uses at rest. */
+  /** Returns the CPU time per step, minus the speaker's idle usage. */
   const each = async (count: number, step: (nth: number) => Promise<unknown>, other = reader): Promise<Beside> => {
     const { usedMs, passedMs } = await during([speaker, other], async () => {
       for (let nth = 0; nth < count; nth++) await step(nth)
-      await sleep(1100) // what was put off is done by then
+      await sleep(1100) // Wait for deferred work to finish.
     })
     const [ms = 0, besideMs = 0] = usedMs
     const restMs = (rest.ms * passedMs) / 1000

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a cluster of a thousand nodes costs one real speaker, in processor time. Events are compared with a program that
- * only reads and parses the same events in the same run (thousand-reader.ts), and rest with a speaker among three.
+ * Measures the CPU time of one real speaker in a cluster of 1,000 nodes. Event processing is compared with a process
+ * that only reads and parses the same events in the same run (thousand-reader.ts). Idle usage is compared with a
+ * speaker in a cluster of three nodes.
  */
 import { join } from 'node:path'
 import { runScript } from '../lab/failover-sandbox.ts'

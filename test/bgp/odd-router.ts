@@ -1,21 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A router with habits, on a real or a simulated connection. It writes its own bytes, and reads our OPEN by itself. */
+/**
+ * Fake BGP router with configurable vendor quirks, for a real or simulated connection. It encodes its messages and
+ * parses the speaker's OPEN independently of the code under test.
+ */
 import { decode } from '../../src/bgp/codec/codec.ts'
 import { Framer } from '../../src/bgp/codec/framer.ts'
 import { type Dialect, INITIAL_DIALECT, type Update } from '../../src/bgp/codec/message.ts'
 import type { ByteStream } from '../../src/lib/sockets.ts'
 
-/** All bytes are in hexadecimal. */
+/** Vendor-specific behavior of a fake BGP router. All byte strings are hexadecimal. */
 export type Habits = Readonly<{
   asn: number
   holdS: number
-  /** Each with code, length and value; each gets an optional parameter of its own. */
+  /** Capabilities as code, length and value. Each is sent in a separate optional parameter. */
   capabilities: readonly string[]
-  /** It sends its OPEN before it has read ours. */
+  /** Whether the router sends its OPEN before reading the speaker's. */
   opensFirst?: boolean
-  /** Its answer to an OPEN with these capabilities: the body of a NOTIFICATION, or `close`. Undefined: it agrees. */
+  /** Returns how to reject an OPEN with these capabilities: a NOTIFICATION body, or `close`. Undefined accepts it. */
   refuses?: (capabilities: readonly string[]) => string | undefined
-  /** The type and body of each message that it sends once the session is up. */
+  /** Type and body of each message to send once the session is established. */
   greets?: readonly string[]
 }>
 
@@ -34,12 +37,12 @@ const codeOf = (capability: string): number => Number.parseInt(capability.slice(
 
 export const fourOctetAs = (asn: number): string => `4104${hex(asn, 4)}`
 
-/** The habit of giving this answer to an OPEN with the capability of this code. */
+/** Returns a quirk that rejects any OPEN containing the given capability code with `response`. */
 export function refusing(code: number, answer: string): NonNullable<Habits['refuses']> {
   return (capabilities) => (capabilities.map(codeOf).includes(code) ? answer : undefined)
 }
 
-/** Plays the router on one connection. */
+/** Acts as a BGP router with the given quirks on one connection, and reports what it receives to `onEvent`. */
 export function playRouter(stream: ByteStream, habits: Habits, hear: (heard: Heard) => void): void {
   const framer = new Framer()
   const say = (typeAndBody: string) =>
@@ -81,7 +84,9 @@ function openOf({ asn, holdS, capabilities }: Habits): string {
   return `0104${hex(asn, 2)}${hex(holdS, 2)}c0000201${hex(parameters.length / 2, 1)}${parameters}`
 }
 
-/** Our speaker puts all capabilities into one parameter, after 12 bytes of the body. */
+/**
+ * Returns the capabilities of an OPEN. The speaker puts them all into one parameter, starting 12 bytes into the body.
+ */
 function capabilitiesIn(open: Buffer): string[] {
   const found: string[] = []
   for (let at = HEADER_BYTES + 12; at < open.length; at += 2 + open.readUInt8(at + 1))
@@ -102,5 +107,5 @@ function readUpdate(bytes: Uint8Array, dialect: Dialect): Heard {
   const update = decode(bytes, dialect)
   if ('malformed' in update) return { type: 'complaint', text: update.malformed.why }
   if (update.type === 'update' && update.flaw === null) return { type: 'update', update }
-  return { type: 'complaint', text: 'an UPDATE with a flaw' }
+  return { type: 'complaint', text: 'an UPDATE with an attribute error' }
 }

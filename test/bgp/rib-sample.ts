@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** For tests: a peer that does what UPDATEs say, and notices those that say nothing new. */
+/** Fixtures for RIB tests, including a fake peer that applies UPDATE messages and records redundant ones. */
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
 import type { Egress } from '../../src/bgp/attributes.ts'
@@ -14,7 +14,7 @@ export type Told = Readonly<{ attributes: Attributes; nextHops: readonly Ip[] }>
 
 export const BOTH: Dialect = { ...INITIAL_DIALECT, fourOctetAs: true, families: new Set(['ipv4', 'ipv6']) }
 
-/** A session with an external peer that takes everything. */
+/** Egress settings of an eBGP session that supports both address families. */
 export const EGRESS: Egress = {
   asn: 64_500,
   transport: 'ipv4',
@@ -23,33 +23,33 @@ export const EGRESS: Egress = {
   draining: false,
 }
 
-/** A route that says nothing but its prefix, or what else is given. */
+/** Builds a route for a prefix, with no attributes except those in `path`. */
 export function routeTo(prefix: string, path: Partial<Route> = {}): Route {
   const bare = { localPref: null, communities: [], largeCommunities: [], med: null, prepend: [] }
   return { prefix: cidr(prefix), ...bare, ...path }
 }
 
-/** Fails the test when the text is no prefix. */
+/** Parses a CIDR prefix, and fails the test if it is invalid. */
 export function cidr(text: string): Cidr {
   return parseCidr(text) ?? assert.fail(text)
 }
 
-/** Fails the test when the text is no address. */
+/** Parses an IP address, and fails the test if it is invalid. */
 export function ip(text: string): Ip {
   return parseIp(text) ?? assert.fail(text)
 }
 
 export class SamplePeer {
   readonly #dialect: Dialect
-  /** What it has, by prefix. */
+  /** The peer's routing table, keyed by prefix. */
   readonly table = new Map<string, Told>()
-  /** What it was told, in words, in order. */
+  /** Received announcements (`+prefix`), withdrawals (`-prefix`) and End-of-RIB markers, in order. */
   readonly log: string[] = []
-  /** UPDATEs that it could have done without. */
+  /** Announcements and withdrawals that did not change the table. */
   readonly needless: string[] = []
-  /** What it has not heard again although it asked. */
+  /** Prefixes that have not been received again since a route refresh request. */
   readonly unheard = new Set<string>()
-  /** Families that it asked for again, with what came although it was not new. */
+  /** For each family with a requested route refresh, the unchanged prefixes received since then. */
   readonly #repeated = new Map<AddressFamily, Set<string>>()
   bytes = 0
   messages = 0
@@ -58,14 +58,16 @@ export class SamplePeer {
     this.#dialect = dialect
   }
 
-  /** It has asked for a family again: each route of it may come once more without being new. */
+  /**
+   * Records a route refresh request, after which each route of the family may be repeated once without being redundant.
+   */
   expectAgain(family: AddressFamily): void {
     this.#repeated.set(family, new Set())
     for (const text of this.table.keys()) if (cidr(text).family === family) this.unheard.add(text)
   }
 
   apply(bytes: Uint8Array): void {
-    assert.ok(bytes.length <= this.#dialect.maxBytes, 'a message as long as was negotiated')
+    assert.ok(bytes.length <= this.#dialect.maxBytes, 'the message must not exceed the negotiated maximum size')
     this.bytes += bytes.length
     this.messages++
     const update = decode(bytes, this.#dialect)
@@ -98,7 +100,7 @@ export class SamplePeer {
   }
 }
 
-/** Tells the peer all there is to tell; answers how often there was a pause. */
+/** Delivers all pending UPDATE messages to the peer, and returns how often the RIB yielded. */
 export function bringUpToDate(rib: Rib, name: string, peer: SamplePeer): number {
   let pauses = 0
   for (const bytes of rib.updates(name)) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What `make build` makes, run as an image runs it. */
+/** Tests the output of `make build`, run the way the container image runs it. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -19,18 +19,18 @@ before(() => {
   execFileSync('make', ['build'], { cwd: ROOT, stdio: 'pipe' })
 })
 
-test('dist/ holds the launcher, the bundle, its compiled code and map, the native part, and pages', () => {
+test('dist/ contains the launcher, the bundle with its code cache and source map, the native addon, the web UI and the error docs', () => {
   const bundle = ['metallb', 'metallb.cache', 'metallb.cjs', 'metallb.cjs.map', 'metallb.node']
   assert.deepEqual(readdirSync(DIST).toSorted(), ['errors.md', ...bundle, 'page.html', 'start.cjs'])
 })
 
-test('the bundle knows its version', () => {
+test('the bundle prints the version from package.json', () => {
   const { version }: { version: string } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
   assert.equal(execFileSync(LAUNCHER, ['--version'], { encoding: 'utf8' }), `${version}\n`)
 })
 
 for (const program of ['check', 'speaker']) {
-  test(`V8 takes the compiled code for ${program}, with the flags that the launcher gives it`, () => {
+  test(`V8 accepts the code cache for ${program} with the launcher's flags`, () => {
     const probe = join(scratch, 'refused.cjs')
     writeFileSync(
       probe,
@@ -47,13 +47,13 @@ for (const program of ['check', 'speaker']) {
   })
 }
 
-test('the bundle answers --help', () => {
+test('the bundle lists the controller and speaker commands in --help', () => {
   const help = execFileSync(LAUNCHER, ['--help'], { encoding: 'utf8' })
   assert.match(help, /controller/)
   assert.match(help, /speaker/)
 })
 
-test('the launcher runs the bundle beside it, wherever that lies, and needs no checkout', () => {
+test('the launcher runs the bundle from any directory without a checkout', () => {
   const image = join(scratch, 'image')
   cpSync(DIST, image, { recursive: true })
   const env = { ...process.env, METALLB_NODE: process.execPath }
@@ -61,33 +61,33 @@ test('the launcher runs the bundle beside it, wherever that lies, and needs no c
   assert.deepEqual({ status, stderr, version: /^\d+\.\d+\.\d+/.test(stdout) }, { status: 0, stderr: '', version: true })
 })
 
-test('the launcher says what to do where there is no Node', () => {
+test('the launcher prints a remediation if Node is missing', () => {
   const env = { ...process.env, METALLB_NODE: '/no/such/node' }
   const { status, stderr } = spawnSync(LAUNCHER, ['--version'], { env, encoding: 'utf8' })
   assert.equal(status, 1)
   assert.equal(stderr, "metallb: there is no Node at /no/such/node; run 'make setup', or name one in METALLB_NODE\n")
 })
 
-test('bin/metallb runs the sources, however stale dist/ is', () => {
+test('bin/metallb runs the sources instead of a possibly stale dist/', () => {
   const trace = spawnSync('sh', ['-x', join(ROOT, 'bin/metallb'), '--version'], { encoding: 'utf8' })
   assert.match(trace.stderr, /src\/main\.ts --version/)
 })
 
-test('the bundle is ASCII, or V8 would hold it in two bytes a character', () => {
+test('the bundle is pure ASCII, so that V8 stores it with one byte per character', () => {
   assert.doesNotMatch(readFileSync(join(DIST, 'metallb.cjs'), 'utf8'), /[^\0-\x7f]/)
 })
 
-test('the bundle names no file of this checkout', () => {
+test('the bundle contains no path of the checkout', () => {
   assert.ok(!readFileSync(join(DIST, 'metallb.cjs'), 'utf8').includes(ROOT))
 })
 
-/** Names of the modules that this running process has loaded. */
+/** Returns the names of the modules that a running daemon has loaded. */
 async function modulesOf(daemon: Daemon, file: string): Promise<readonly string[]> {
   daemon.child.kill('SIGUSR2')
   for (const end = performance.now() + 10_000; performance.now() < end; await sleep(20)) {
     if (existsSync(file)) return JSON.parse(readFileSync(file, 'utf8'))
   }
-  throw new Error(`no answer from the probe; the process said:\n${daemon.output}`)
+  throw new Error(`the module probe did not respond; process output:\n${daemon.output}`)
 }
 
 const probed = (file: string) => ({ NODE_OPTIONS: `--require=${PROBE}`, PROBE_FILE: file })
@@ -98,7 +98,7 @@ const DAEMONS: [string, readonly string[]][] = [
   ['speaker', [...OWN_NETWORK, LAUNCHER, 'speaker', '--node-name', 'node-1']],
 ]
 for (const [name, command] of DAEMONS) {
-  test(`the running ${name} has not loaded undici, and ends well on SIGTERM`, async (t) => {
+  test(`the running ${name} does not load undici and exits cleanly on SIGTERM`, async (t) => {
     const manifests = join(scratch, name)
     cpSync(join(ROOT, 'examples/basics'), manifests, { recursive: true })
     const file = join(scratch, `${name}.json`)
@@ -106,13 +106,13 @@ for (const [name, command] of DAEMONS) {
     t.after(async () => await daemon.stop())
     await daemon.ready
     const modules = await modulesOf(daemon, file)
-    assert.ok(modules.length > 50, 'the probe has seen modules')
+    assert.ok(modules.length > 50, 'the probe must list the loaded modules')
     assert.deepEqual(modules.filter(isUndici), [])
     assert.equal(await daemon.stop(), 0, daemon.output)
   })
 }
 
-test('the probe would have seen undici', async (t) => {
+test('the module probe detects undici in a process that calls fetch', async (t) => {
   const script = 'void fetch("data:,x"); console.log(JSON.stringify({ msg: "ready" })); setInterval(() => {}, 1e6)'
   const file = join(scratch, 'fetch.json')
   const daemon = new Daemon([process.execPath, '--eval', script], probed(file))

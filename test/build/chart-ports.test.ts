@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The speaker's ports on the node and its failure detector, as Helm renders them. */
+/** Tests how the Helm chart renders the speaker's host ports and failure detector settings. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
@@ -24,36 +24,36 @@ function renderSpeaker(values: string) {
 
 const ACCEPTED = [
   {
-    name: 'a memberlist on the port of the failure detector',
+    name: "a memberlist port equal to the failure detector's port",
     values: 'speaker: {memberlist: {mlBindPort: 7947}}',
     args: '--port=9120 --secure-port=7472',
     notice: /failure detector uses port 7949\/UDP/,
   },
   {
-    name: 'a memberlist on the second port for metrics',
+    name: 'a memberlist port equal to the secondary metrics port',
     values: 'speaker: {memberlist: {mlBindPort: 7472}}',
     args: '--port=9120 --secure-port=9121',
   },
   {
-    name: 'metrics on the port of the probes',
+    name: 'a metrics port equal to the health probe port',
     values: 'prometheus: {metricsPort: 17472}',
     args: '--port=17472 --secure-port=9120 --health-probe-port=17475',
     notice: /speaker\.livenessProbe\.port is 17475 instead of 17472/,
   },
   {
-    name: 'probes on the port for metrics, as in MetalLB 0.15',
+    name: 'health probes on the metrics port, as in MetalLB 0.15',
     values: '{prometheus: {metricsPort: 7472}, speaker: {livenessProbe: {port: 7472}}}',
     args: '--port=7472 --secure-port=9120',
     notice: /speaker\.livenessProbe\.port is 17472 instead of 7472/,
   },
   {
-    name: 'a value for each port',
+    name: 'a custom value for each speaker port',
     values:
       '{prometheus: {secondaryMetricsPort: 9200}, speaker: {livenessProbe: {port: 9201}, failureDetector: {port: 9202, interval: 1s}}}',
     args: '--port=9120 --secure-port=9200 --health-probe-port=9201 --l2-watch-interval=1s --l2-watch-port=9202',
   },
   {
-    name: 'a failure detector that is turned off',
+    name: 'a disabled failure detector',
     values: 'speaker: {failureDetector: {interval: 0}}',
     args: '--port=9120 --secure-port=7472 --l2-watch-interval=0',
   },
@@ -64,7 +64,7 @@ const ACCEPTED = [
     notice: /cpu is 25m, below the 100m .* detected after 4 s/,
   },
   {
-    name: 'a CPU limit of 0.05 with a short interval',
+    name: 'a CPU limit of 0.05 with a short failure detector interval',
     values: 'speaker: {resources: {limits: {cpu: 0.05}}, failureDetector: {interval: 100ms}}',
     args: '--port=9120 --secure-port=7472 --l2-watch-interval=100ms',
     notice: /cpu is 0\.05, below the 100m .* loses its addresses/,
@@ -109,7 +109,7 @@ const REFUSED = [
   { values: 'speaker: {failureDetector: {interval: 500}}', error: /failureDetector.*interval/s },
 ]
 for (const { values, error } of REFUSED) {
-  test(`the chart refuses ${values}`, () => {
+  test(`the chart rejects ${values}`, () => {
     assert.throws(() => render(values), error)
   })
 }

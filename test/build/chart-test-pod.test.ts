@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The Pod of `helm test`, which is an ordinary object for `helm template | kubectl apply` and for kustomize. */
+/** Tests the `helm test` Pod, which `helm template | kubectl apply` and kustomize treat as an ordinary object. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -10,7 +10,7 @@ import { makeCertificate } from '../../src/lib/certificate.ts'
 import { fieldAt, listAt } from '../../src/lib/unchecked.ts'
 import { render } from '../../tools/chart.ts'
 
-/** Runs the Pod's program against a port of the loopback address, with a clock that `speed` accelerates. */
+/** Runs the test Pod's script against a loopback port, with the clock accelerated by the factor `speed`. */
 function runTestPod(speed: number, port = '1') {
   const [container] = listAt(parse(render('', '--show-only', 'templates/test.yaml')), 'spec', 'containers')
   const program = `performance.now = () => process.uptime() * ${1000 * speed};\n${String(listAt(container, 'command').at(-1))}`
@@ -18,7 +18,7 @@ function runTestPod(speed: number, port = '1') {
   return spawn(process.execPath, ['--eval', program], { env, stdio: ['ignore', 'pipe', 'pipe'] })
 }
 
-test('the test Pod tries again until a controller answers, and then succeeds', async (context) => {
+test('the Helm test Pod retries until a controller responds, and then succeeds', async (context) => {
   const names = { commonName: 'controller', dnsNames: ['controller'] }
   const identity = await makeCertificate(names, { notBeforeMs: 0, notAfterMs: 1000 })
   const controller = createServer(identity, (_, response) => response.end())
@@ -32,13 +32,13 @@ test('the test Pod tries again until a controller answers, and then succeeds', a
   assert.equal(status, 0)
 })
 
-test('the test Pod fails with the reason when its time is over', async () => {
+test('the Helm test Pod fails with the connection error after its timeout', async () => {
   const child = runTestPod(1_000_000)
   const [errors, [status]] = await Promise.all([child.stderr.toArray(), once(child, 'exit')])
   assert.equal(status, 1)
   assert.match(errors.join(''), /no controller answered at 127\.0\.0\.1:1 .*ECONNREFUSED/)
 })
 
-test('tests.enabled=false leaves the test Pod out', () => {
+test('tests.enabled=false omits the Helm test Pod', () => {
   assert.doesNotMatch(render('tests: {enabled: false}'), /^kind: Pod$/m)
 })

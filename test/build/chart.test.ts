@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The chart as Helm renders it, without a cluster: what is kept of its output, and what it says to wrong values. */
+/**
+ * Tests the Helm chart without a cluster: the committed copies of its output, the effect of values, and the errors for
+ * invalid values.
+ */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
@@ -17,21 +20,21 @@ const ROOT = join(import.meta.dirname, '../..')
 
 /** Values that install the fleet controller. */
 const FLEET = 'enabled: true, cluster: a'
-/** The same with a DNS server. */
+/** Values that install the fleet controller with a DNS server. */
 const DNS = `${FLEET}, dns: {enabled: true, zones: [lb.example.com], nameServers: {a: "192.0.2.53,2001:db8::53", b: 198.51.100.53}}`
 const BALANCER =
   'balancer: {enabled: true, address: "2001:db8::80", ports: {80: default/shop, 443: "default/shop.v2:8443"}}'
 
 for (const [file, text] of keptOutputs()) {
-  test(`${file} is what Helm renders`, () => {
-    assert.ok(text === readFileSync(join(ROOT, file), 'utf8'), 'run `make generate`, and look at what it changes')
+  test(`${file} matches the output of Helm`, () => {
+    assert.ok(text === readFileSync(join(ROOT, file), 'utf8'), 'run `make generate` and review the changes')
   })
 }
 
 const withLayer2 = (values: string) =>
   render(`{speaker: {layer2: {${values}}}}`, '--show-only', 'templates/speaker.yaml')
 
-test('the values of speaker.layer2 become flags, and a wrong failback is refused', () => {
+test('the chart turns speaker.layer2 values into flags and rejects an invalid failback', () => {
   assert.match(withLayer2('probes: false'), /- --l2-probes=false\n/)
   assert.match(withLayer2('failback: 10m'), /- --l2-failback=10m\n/)
   assert.throws(() => withLayer2('failback: never'), /failback/)
@@ -45,26 +48,30 @@ test('speaker.preferReadyEndpoints becomes a flag only if it is false', () => {
   assert.doesNotMatch(withPreferReady('null'), /prefer-ready-endpoints/)
 })
 
-test('helm lint has no complaint', () => {
+test('the chart passes helm lint --strict', () => {
   assert.match(helm(['lint', '--strict', CHART]), /1 chart\(s\) linted, 0 chart\(s\) failed/)
 })
 
-test('Prometheus accepts the alerts', () => {
+test("promtool accepts the chart's alerting rules", () => {
   const values = `{prometheus: {prometheusRule: {enabled: true}}, fleet: {${FLEET}}}`
   const rendered = render(values, '--show-only', 'templates/alerts.yaml')
   const rule = parseAllDocuments(rendered).find((document) => document.get('kind') === 'PrometheusRule')
-  const check = 'cat | promtool check rules --lint-fatal /dev/stdin' // which it can open only if it is a pipe
+  // promtool can open /dev/stdin only if it is a pipe.
+  const check = 'cat | promtool check rules --lint-fatal /dev/stdin'
   const said = execFileSync('sh', ['-c', check], { input: stringify(rule?.get('spec')) })
   assert.match(said.toString(), /SUCCESS: 22 rules found/)
 })
 
-/** What Helm prints after an installation with these values of the alerts. Helm 3 asks a cluster for it. */
+/**
+ * Returns the NOTES that Helm prints after an installation with the given prometheusRule values. Helm 3 needs a cluster
+ * for this.
+ */
 function notes(...values: readonly string[]): string {
   const set = values.flatMap((value) => ['--set', `prometheus.prometheusRule.${value}`])
   return helm(['install', 'metallb', CHART, '--dry-run=client', ...set]).split(/^NOTES:$/m)[1] ?? ''
 }
 
-test('after the installation, Helm asks for the address of runbooks', {
+test("the chart's NOTES recommend setting runbookUrl if alerts are enabled without it", {
   skip: process.env['METALLB_HELM'] === '3',
 }, () => {
   assert.match(notes('enabled=true'), /Set prometheus\.prometheusRule\.runbookUrl to the address/)
@@ -92,13 +99,13 @@ const ALERTS: [values: string, missing: readonly string[]][] = [
   ],
 ]
 for (const [values, missing] of ALERTS) {
-  test(`without ${missing.join(', ')}: ${values}`, () => {
+  test(`the chart omits the alerts ${missing.join(', ')} with ${values}`, () => {
     const all = alertsWith('prometheus: {prometheusRule: {enabled: true}}')
     assert.deepEqual([...all.difference(alertsWith(values))].toSorted(), missing)
   })
 }
 
-test('HAProxy accepts its configuration, which is the one of the lab', async () => {
+test("HAProxy accepts the chart's haproxy.cfg, which equals the test framework's configuration", async () => {
   const rendered = parseAllDocuments(render(`fleet: {${FLEET}, ${BALANCER}}`)).map((document) => document.toJS())
   const file = rendered.map((object) => textAt(object, 'data', 'haproxy.cfg')).find((text) => text !== '')
   const ports = { ':::20000 v4v6': '443:default:shop.v2:8443', ':::20001 v4v6': '80:default:shop' }
@@ -109,14 +116,14 @@ test('HAProxy accepts its configuration, which is the one of the lab', async () 
   execFileSync('sh', ['-c', check], { input, stdio: 'pipe' })
 })
 
-/** Of the Pods, by Deployment. */
+/** Returns the rendered Pod templates, keyed by Deployment name. */
 function templatesOf(...args: readonly string[]): ReadonlyMap<unknown, string> {
   const text = helm(['template', 'metallb', ...args, '--values', '-'], `fleet: {${DNS}, ${BALANCER}}`)
   const objects = parseAllDocuments(text).filter((document) => document.get('kind') === 'Deployment')
   return new Map(objects.map((one) => [one.getIn(['metadata', 'name']), String(one.getIn(['spec', 'template']))]))
 }
 
-test('another version of the chart, of our image and of the values of the fleet leaves PowerDNS and HAProxy running', () => {
+test('a new chart version, image or fleet values do not restart PowerDNS and HAProxy', () => {
   const chart = scratchDirectory('chart')
   cpSync(CHART, chart, { recursive: true })
   const about = { ...parse(readFileSync(join(CHART, 'Chart.yaml'), 'utf8')), version: '9.0.0', appVersion: 'v9.0.0' }
@@ -131,7 +138,7 @@ test('another version of the chart, of our image and of the values of the fleet 
   })
 })
 
-test('Kubernetes before 1.30 gets no ValidatingAdmissionPolicy, which it does not know', () => {
+test('the chart omits the ValidatingAdmissionPolicies before Kubernetes 1.30', () => {
   for (const [version, count] of [
     ['1.29.0', 0],
     ['1.30.0', 2],
@@ -144,52 +151,72 @@ test('Kubernetes before 1.30 gets no ValidatingAdmissionPolicy, which it does no
 const SOME = 'nodeSelector: {a: b}'
 const MONITOR = 'serviceMonitor: {enabled: true}'
 const REFUSED: [name: string, values: string, says: RegExp][] = [
-  ['a misspelt value that MetalLB never had', 'fleet: {dns: {enable: true}}', /fleet.*dns.*'enable' not allowed/s],
-  ['pools in the values, as before MetalLB 0.13', 'configInline: {address-pools: []}', /Create an IPAddressPool/],
-  ['text for a number', 'controller: {replicas: three}', /controller.*replicas.*got string/s],
-  ['text for a switch', 'crds: {enabled: "no"}', /crds.*enabled.*got string/s],
-  ['a word that there is not', 'crds: {validationFailurePolicy: Maybe}', /validationFailurePolicy.*'Ignore', 'Fail'/s],
   [
-    'nodes without a speaker that nobody notices',
+    "a misspelled value that MetalLB's chart does not have",
+    'fleet: {dns: {enable: true}}',
+    /fleet.*dns.*'enable' not allowed/s,
+  ],
+  ['configInline from before MetalLB 0.13', 'configInline: {address-pools: []}', /Create an IPAddressPool/],
+  ['a string for a numeric value', 'controller: {replicas: three}', /controller.*replicas.*got string/s],
+  ['a string for a boolean value', 'crds: {enabled: "no"}', /crds.*enabled.*got string/s],
+  ['an unknown enum value', 'crds: {validationFailurePolicy: Maybe}', /validationFailurePolicy.*'Ignore', 'Fail'/s],
+  [
+    'a speaker nodeSelector with memberlist disabled',
     `speaker: {memberlist: {enabled: false}, ${SOME}}`,
     /speaker.nodeSelector/,
   ],
   [
-    'an account of no namespace',
+    'prometheus.serviceAccount without prometheus.namespace',
     `prometheus: {serviceAccount: prometheus, ${MONITOR}}`,
     /prometheus.namespace is miss/,
   ],
-  ['a namespace of no account', `prometheus: {namespace: monitoring, ${MONITOR}}`, /prometheus.serviceAccount is miss/],
   [
-    'reading metrics twice',
+    'prometheus.namespace without prometheus.serviceAccount',
+    `prometheus: {namespace: monitoring, ${MONITOR}}`,
+    /prometheus.serviceAccount is miss/,
+  ],
+  [
+    'a PodMonitor together with a ServiceMonitor',
     `prometheus: {podMonitor: {enabled: true}, ${MONITOR}}`,
     /podMonitor.*serviceMonitor.*twice/,
   ],
-  ['a switch for the text of a label', 'speaker: {nodeSelector: {worker: true}}', /nodeSelector.*worker.*got boolean/s],
-  ['a cluster without a name among others', 'fleet: {enabled: true}', /fleet\.cluster is missing: which name/],
-  ['a name that no label can have', 'fleet: {enabled: true, cluster: "Berlin 1"}', /fleet.*cluster.*pattern/s],
+  ['a boolean as a label value', 'speaker: {nodeSelector: {worker: true}}', /nodeSelector.*worker.*got boolean/s],
+  ['fleet.enabled without fleet.cluster', 'fleet: {enabled: true}', /fleet\.cluster is missing: which name/],
+  [
+    'a cluster name that is not a valid label value',
+    'fleet: {enabled: true, cluster: "Berlin 1"}',
+    /fleet.*cluster.*pattern/s,
+  ],
   ['a DNS server without zones', `fleet: {${FLEET}, dns: {enabled: true}}`, /fleet\.dns\.zones is missing/],
   [
     'a DNS server without an address',
     `fleet: {${FLEET}, dns: {enabled: true, zones: [a.b], nameServers: {b: 192.0.2.53}}}`,
     /fleet\.dns\.nameServers has no address for this cluster.*nameServers\.a=/s,
   ],
-  ['a balancer without an address', `fleet: {${FLEET}, balancer: {enabled: true}}`, /fleet\.balancer needs an address/],
   [
-    'a balancer that leads to no GlobalService',
+    'a fleet balancer without an address',
+    `fleet: {${FLEET}, balancer: {enabled: true}}`,
+    /fleet\.balancer needs an address/,
+  ],
+  [
+    'a fleet balancer port without a valid GlobalService reference',
     `fleet: {${FLEET}, balancer: {enabled: true, address: 192.0.2.80, ports: {80: shop}}}`,
     /fleet.*balancer.*ports.*pattern/s,
   ],
-  ['connections: on, which YAML reads as true', 'speaker: {connections: on}', /speaker.*connections.*reject.*find/s],
-  ['a digest without its kind', 'speaker: {image: {digest: abc}}', /speaker.*image.*digest/s],
+  [
+    '"on" as the connection mode, which YAML parses as true',
+    'speaker: {connections: on}',
+    /speaker.*connections.*reject.*find/s,
+  ],
+  ['an image digest without its algorithm', 'speaker: {image: {digest: abc}}', /speaker.*image.*digest/s],
 ]
 for (const [name, values, says] of REFUSED) {
-  test(`${name} is refused by name`, () => {
+  test(`the chart rejects ${name} and names the value`, () => {
     assert.throws(() => render(values), says)
   })
 }
 
-/** What MetalLB's chart takes without a word, by the key that the notes name. */
+/** Values that MetalLB's chart silently ignores, keyed by the path that the notice prints. */
 const STRAY = {
   configInline: {},
   'controller.image.registry': 'example.org',
@@ -204,7 +231,7 @@ const STRAY = {
   'speaker.securityContext.capabilities': { add: ['NET_ADMIN'] },
   speeker: { enabled: true },
 }
-test('what MetalLB ignores changes nothing and gets a line, but the keys of Helm get none', () => {
+test("the chart prints a notice for each value that MetalLB ignores, except Helm's own keys, and renders the same output", () => {
   const values = new Document({ enabled: true, tags: { a: true }, global: { a: 1 }, crds: { global: {} } })
   for (const [path, value] of Object.entries(STRAY)) values.setIn(path.split('.'), value)
   const text = render(String(values))
@@ -213,7 +240,7 @@ test('what MetalLB ignores changes nothing and gets a line, but the keys of Helm
   assert.ok(text.replaceAll(notice, '') === render(''))
 })
 
-test('speaker.connections adds a container with NET_ADMIN; the speaker keeps NET_RAW, and `off` adds nothing', () => {
+test('speaker.connections adds a NET_ADMIN container while the speaker keeps NET_RAW, and `off` adds nothing', () => {
   assert.ok(render('speaker: {connections: off}') === render(''))
   assert.doesNotMatch(render(''), /NET_ADMIN/)
   for (const mode of ['reject', 'find']) {
@@ -232,25 +259,25 @@ test('speaker.connections adds a container with NET_ADMIN; the speaker keeps NET
   }
 })
 
-test('a key cannot end the comment that names it', () => {
+test('the chart escapes line breaks in a key that it prints in a notice comment', () => {
   assert.match(render('"a\\rb\\Nc": 1'), /^# a\?b\?c has no effect/m)
 })
 
-test('a parent chart turns ours on and off with metallb.enabled', () => {
+test('a parent chart enables and disables this chart with metallb.enabled', () => {
   const text = renderParent('metallb: {enabled: true, speaker: {logLevel: debug}}')
   assert.match(text, /--log-level=debug/)
   assert.doesNotMatch(text, /^# \S+ has no effect/m)
   assert.equal(renderParent('metallb: {enabled: false}').trim(), '')
 })
 
-/** The numbers of the ports `monitoring` and `metricshttps`, and the flags that open them. */
+/** Chart values, the expected numbers of the ports `monitoring` and `metricshttps`, and the flags that open them. */
 const NAMED_PORTS: [values: string, monitoring: number, metricshttps: number, ...flags: string[]][] = [
   ['', 7472, 9120, '--port=9120', '--secure-port=7472'],
   ['prometheus: {metricsPort: 7472}', 7472, 9120, '--port=7472', '--secure-port=9120'],
   ['prometheus: {secureMetricsPort: 9121}', 9120, 9121, '--port=9121', '--secure-port=9120', '--metrics-secure'],
 ]
 for (const [values, monitoring, metricshttps, ...args] of NAMED_PORTS) {
-  test(`monitors and policies find both names of the port for metrics: ${values || 'by default'}`, () => {
+  test(`the chart exposes both named metrics ports on Pods and Services: ${values || 'default values'}`, () => {
     const shown = ['controller', 'speaker', 'monitoring'].flatMap((name) => ['--show-only', `templates/${name}.yaml`])
     const objects = parseAllDocuments(render(values, ...shown)).map((document): unknown => document.toJS())
     for (const name of ['metallb-controller', 'metallb-speaker']) {
@@ -272,7 +299,7 @@ for (const [values, monitoring, metricshttps, ...args] of NAMED_PORTS) {
 
 const PROBED = ['healthz', 'readyz'].map((path) => `path: /${path}\n              port: 17480\n`)
 for (const depth of [1, 2, 3, 4]) {
-  test(`values that are null have their defaults, at depth ${depth}`, () => {
+  test(`the chart uses the defaults for values that are null at depth ${depth}`, () => {
     const values = new Document({})
     for (const [path] of defaults()) values.setIn(path.split('.').slice(0, depth), null)
     assert.ok(render(String(values)) === render(''))
@@ -384,7 +411,7 @@ const TAKEN: [values: string, template: string, ...rendered: string[]][] = [
   ['securityContextConstraints: {enabled: true}', 'rbac', 'kind: SecurityContextConstraints\n'],
 ]
 for (const [values, template, ...rendered] of TAKEN) {
-  test(`${values} takes effect`, () => {
+  test(`the chart applies ${values}`, () => {
     const text = render(values, '--show-only', `templates/${template}.yaml`)
     for (const part of rendered) assert.ok(text.includes(part), part)
     assert.deepEqual(

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What reads only files runs right after a clone, and as one file on a machine with Node. */
+/** Verifies that the offline commands run in a fresh clone, and as a single file on any machine with Node. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
@@ -12,7 +12,7 @@ const EXAMPLE = join(ROOT, 'examples/basics')
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-clone-'))
 after(() => rmSync(scratch, { recursive: true }))
 
-/** Without the programs of this checkout. */
+/** PATH without the executables of this checkout's node_modules. */
 const PATH = (process.env['PATH'] ?? '')
   .split(delimiter)
   .filter((place) => !place.startsWith(join(ROOT, 'node_modules')))
@@ -33,7 +33,7 @@ before(() => {
   for (const file of files.trim().split('\n')) cpSync(join(ROOT, file), join(clone, file))
 })
 
-test('check and simulate run right after a clone, and build nothing', () => {
+test('check and simulate run in a fresh clone without building anything', () => {
   const launcher = join(clone, 'bin/metallb')
   assert.match(run(launcher, 'check', EXAMPLE).stdout, /^no problems in \d+ objects\n$/)
   assert.equal(JSON.parse(run(launcher, 'simulate', EXAMPLE).stdout).configured, true)
@@ -42,7 +42,7 @@ test('check and simulate run right after a clone, and build nothing', () => {
   assert.deepEqual(packages, [`node-linux-${process.arch}`, 're2js', 'yaml'])
 })
 
-test('the bundle is a program of its own', () => {
+test('the bundle runs check and simulate as a standalone file', () => {
   execFileSync('make', ['build'], { cwd: ROOT, stdio: 'pipe' })
   const program = join(scratch, 'metallb')
   cpSync(join(ROOT, 'dist/metallb.cjs'), program)
@@ -50,7 +50,7 @@ test('the bundle is a program of its own', () => {
   assert.equal(JSON.parse(run(process.execPath, program, 'simulate', EXAMPLE).stdout).configured, true)
 })
 
-test('Node 18 and 20 are told that they are too old', () => {
+test('the bundle exits with an error on a Node version before 22', () => {
   const old = [
     '--eval',
     'Object.defineProperty(process.versions, "node", { value: "20.1.0" }); require(process.argv[1])',

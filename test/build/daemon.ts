@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A program of the bundle as a process of its own, started as a user starts it: through dist/metallb. */
+/** Runs a daemon of the bundle as a child process through the dist/metallb launcher, as a user would. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -7,13 +7,16 @@ import { createInterface } from 'node:readline'
 
 export const LAUNCHER = join(import.meta.dirname, '../../dist/metallb')
 
-/** Puts a command into a network of its own, with the right to raw sockets there, be we root or not. */
+/** Command prefix that runs a command in a new network namespace with CAP_NET_RAW, with or without root. */
 export const OWN_NETWORK: readonly string[] =
   process.getuid?.() === 0 ? ['unshare', '--net'] : ['unshare', '--user', '--map-root-user', '--net']
 
 export class Daemon {
   readonly child: ChildProcess
-  /** Milliseconds from the start of the process to its log line `ready`; rejects with what it printed if it ends before. */
+  /**
+   * Resolves to the milliseconds from process start to its `ready` log line. Rejects with the process output if it
+   * exits first.
+   */
   readonly ready: Promise<number>
   output = ''
 
@@ -33,10 +36,11 @@ export class Daemon {
         reject(new Error(`${command.join(' ')} ended (${signal ?? code}) before it was ready:\n${this.output}`))
       })
     })
-    this.ready.catch(() => {}) // whoever waits for it sees it; a daemon that is stopped early was not waited for
+    // Callers that await `ready` still see the rejection. A daemon that is stopped early has no such caller.
+    this.ready.catch(() => {})
   }
 
-  /** Ends it with SIGTERM and gives its exit status; null when that took a signal that it does not handle. */
+  /** Stops the daemon with SIGTERM and returns its exit status, or null if an unhandled signal terminated it. */
   async stop(): Promise<number | null> {
     if (this.child.exitCode !== null || this.child.signalCode !== null) return this.child.exitCode
     const closed = once(this.child, 'close')

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What guides to MetalLB do with Helm, as far as it needs no cluster. ../cluster-whole/chart-cases.ts installs with the same
- * values. Numbers are those of ../cluster/guide-blocks.ts.
+ * Tests the Helm steps of third-party MetalLB guides that need no cluster. ../cluster-whole/chart-cases.ts installs the
+ * chart with the same values. The numbers in titles are the guide blocks of ../cluster/guide-blocks.ts.
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -17,7 +17,7 @@ import { CHART, helmProgram, render } from '../../tools/chart.ts'
 import { indexOf, packChart } from '../../tools/chart-package.ts'
 import { guide } from '../cluster/guide-text.ts'
 
-test('0.1, 2.2, 4.4: a repository of the released chart is added, updated and found', async (t) => {
+test('0.1, 2.2, 4.4: helm repo add, update and template work with the released chart repository', async (t) => {
   const chart = packChart(CHART, 'registry.example.org', [])
   const index = indexOf(chart, 'metallb.tgz', '2026-01-01T00:00:00Z')
   const server = createServer(({ url }, response) => response.end(url === '/index.yaml' ? index : chart.content))
@@ -44,7 +44,7 @@ const HTTP = { spec: { endpoints: [{ port: 'metrics', scheme: 'http', interval: 
 
 const RENDERED: [title: string, values: string, objects: Record<string, object>, ...notices: string[]][] = [
   [
-    '0.2, 0.3, 0.4: the clusters have the objects that guides name, and no container for FRR',
+    '0.2, 0.3, 0.4: the chart renders the objects that the guides name, without an FRR container',
     `speaker: {frr: {enabled: true}}\n${SCRAPED}`,
     {
       'Deployment metallb-controller': { spec: pod({ containers: [{ name: 'controller' }] }) },
@@ -55,7 +55,7 @@ const RENDERED: [title: string, values: string, objects: Record<string, object>,
     'speaker.frr has no effect',
   ],
   [
-    '1.21: both programs have the resources of the guide',
+    "1.21: the chart applies the guide's resource limits to the controller and the speaker",
     'controller: {resources: {limits: {cpu: 200m}}}\nspeaker: {resources: {limits: {cpu: 300m}}}',
     {
       'Deployment metallb-controller': { spec: pod({ containers: [{ resources: { limits: { cpu: '200m' } } }] }) },
@@ -63,7 +63,7 @@ const RENDERED: [title: string, values: string, objects: Record<string, object>,
     },
   ],
   [
-    '4.3: old names of values work, and what has no effect is named',
+    '4.3: the chart accepts legacy value names and prints notices for values without effect',
     guide('4.3-values.yaml'),
     {
       'Deployment metallb-controller': {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A chart that has ours as its dependency, as many people keep MetalLB in Git. */
+/** Renders an umbrella chart that depends on this chart, which is how many users keep MetalLB in Git. */
 import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { scratchDirectory } from '../../lab/cluster/scratch.ts'
@@ -12,7 +12,10 @@ version: 0.1.0
 dependencies: [{name: metallb, version: ">=0.0.0-0", condition: metallb.enabled}]
 `
 
-/** `helm template` of such a chart in the namespace metallb-system, with its own values as YAML. */
+/**
+ * Runs `helm template` on an umbrella chart that depends on this chart, in the namespace metallb-system. `values` is
+ * the umbrella chart's values.yaml.
+ */
 export function renderParent(values: string): string {
   const directory = scratchDirectory('parent')
   writeFileSync(join(directory, 'Chart.yaml'), PARENT)

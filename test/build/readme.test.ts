@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs the commands of two pages as they stand there, in a copy of what they need, except for: the demos, which have tests
- * of their own (test/lab/demo.test.ts, test/cluster-whole/); `make test`, which runs this file; and kubectl, whose commands
- * the tests in test/cluster/ cover.
+ * Runs the commands of README.md and of the guide to running without Kubernetes verbatim, in a temporary directory. It
+ * skips the demos, which have separate tests (test/lab/demo.test.ts, test/cluster-whole/), `make test`, which runs this
+ * file, and kubectl commands, which the tests in test/cluster/ cover.
  */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
@@ -32,18 +32,18 @@ const pageOf = (path: string) => readFileSync(join(ROOT, path), 'utf8')
 const PAGES = ['README.md', 'docs/guides/without-kubernetes.md']
 const commands = PAGES.flatMap((page) => commandsOf(pageOf(page))).filter((line) => !RUN_ELSEWHERE.test(line))
 
-test('the pages have daemons to run', () => assert.ok(commands.some((line) => DAEMON.test(line))))
+test('the documented commands include at least one daemon', () => assert.ok(commands.some((line) => DAEMON.test(line))))
 
 const stepsOn = (page: string) => [...pageOf(page).matchAll(/^(.+?) {2,}.* ok$/gm)].map(([, name]) => name)
 
-test('docs/dev/demo.md shows the demos as they are told today, each step with its outcome', () => {
+test('docs/dev/demo.md lists every current demo step with its outcome', () => {
   assert.deepEqual(
     stepsOn('docs/dev/demo.md'),
     [...STORY, ...CLUSTER_STORY, ...FLEET_STORY].map(({ name }) => name),
   )
 })
 
-test('README.md shows some steps of the demo, in their order', () => {
+test('README.md shows a subset of the demo steps in order', () => {
   const shown = stepsOn('README.md')
   assert.ok(shown.length >= 5)
   assert.deepEqual(

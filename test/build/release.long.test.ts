@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What `make release` makes, looked at as by somebody who has only these files. */
+/** Tests the artifacts of `make release` from the perspective of a user who has only those files. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -47,13 +47,16 @@ const listingOf = (layout: string, blob: Blob): Listing => JSON.parse(blobOf(lay
 
 before(() => makeRelease('022'))
 
-test('the checksums are right, and of every file', () => {
+test('SHA256SUMS has a correct checksum for every release file', () => {
   run('sha256sum', '--check', '--strict', '--quiet', 'SHA256SUMS')
   const files = readdirSync(RELEASE, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
   assert.equal(read('SHA256SUMS').trim().split('\n').length, files.length - 1)
 })
 
-/** All blobs that are reachable from the index, each of which must be what its digest says. */
+/**
+ * Returns the digests of all blobs that are reachable from the given descriptors, and asserts that each blob matches
+ * its digest.
+ */
 function walk(layout: string, blobs: readonly Blob[]): string[] {
   return blobs.flatMap((blob) => {
     const content = blobOf(layout, blob)
@@ -66,14 +69,14 @@ function walk(layout: string, blobs: readonly Blob[]): string[] {
 }
 
 for (const layout of ['images', 'chart']) {
-  test(`the layout ${layout}/ is whole, and has nothing else in it`, () => {
+  test(`the OCI layout ${layout}/ is complete and has no unreferenced blobs`, () => {
     const { manifests = [] }: Listing = JSON.parse(read(`${layout}/index.json`))
     const found = new Set(walk(layout, manifests).map((digest) => digest.replace('sha256:', '')))
     assert.deepEqual([...found].toSorted(), readdirSync(join(RELEASE, layout, 'blobs/sha256')).toSorted())
   })
 }
 
-/** The images for both architectures that the layout has under a name. */
+/** Returns the per-architecture images that the OCI layout has under a name. */
 function imagesOf(name: string): Blob[] {
   const { manifests = [] }: Listing = JSON.parse(read('images/index.json'))
   const index = manifests.find(({ annotations }) => annotations?.['org.opencontainers.image.ref.name'] === name)
@@ -81,7 +84,7 @@ function imagesOf(name: string): Blob[] {
   return listingOf('images', index).manifests ?? []
 }
 
-test('images, list and manifests have the same names, with the registry that was asked for', () => {
+test('the images, images.txt and the manifests use the same image names with the requested registry', () => {
   assert.equal(read('images.txt'), `${IMAGES.join('\n')}\n`)
   for (const name of IMAGES) {
     assert.deepEqual(
@@ -95,7 +98,7 @@ test('images, list and manifests have the same names, with the registry that was
   assert.equal(manifests.replaceAll(`${REGISTRY}/`, 'localhost/'), own)
 })
 
-/** Unpacks an image, and returns its directory. */
+/** Unpacks an image and returns its root directory. */
 function unpack(image: Blob): string {
   const root = join(scratch, image.digest.replace(':', '-'))
   if (existsSync(root)) return root
@@ -113,7 +116,7 @@ type Bill = Readonly<{
 }>
 
 for (const architecture of ARCHITECTURES) {
-  test(`the image for ${architecture} is small, and its bill of materials names everything that has a licence in it`, () => {
+  test(`the ${architecture} images are within the size limit, and their SBOMs list every licensed component`, () => {
     for (const name of NAMES) {
       const images = imagesOf(`${REGISTRY}/metallb-ts/${name}:v${version}`)
       const image = images.find(({ platform }) => platform?.architecture === architecture)
@@ -139,7 +142,7 @@ for (const architecture of ARCHITECTURES) {
   })
 }
 
-test('the programs of the arm64 image run on such a processor, with their native part', () => {
+test('the CLI and the native addon of the arm64 image run under QEMU', () => {
   const [, image] = imagesOf(IMAGES[1] ?? '')
   assert.ok(image)
   const root = unpack(image)
@@ -153,12 +156,12 @@ test('the programs of the arm64 image run on such a processor, with their native
   assert.equal(node('--eval', load, join(root, 'usr/lib/metallb/metallb.node')), 'arm64 function\n')
 })
 
-test('the program connections of the arm64 image runs on such a processor', () => {
+test('the connection forwarding agent of the arm64 image runs under QEMU', () => {
   const root = unpack(imagesOf(IMAGES[2] ?? '')[1] ?? assert.fail())
   assert.match(run('qemu-aarch64', '-L', root, join(root, 'connections'), '--help'), /^Usage: connections /)
 })
 
-test('the archive loads into the containerd of a node', async (t) => {
+test('containerd imports the release image archive', async (t) => {
   const address = join(scratch, 'containerd.sock')
   const places = ['--root', join(scratch, 'containerd'), '--state', join(scratch, 'state'), '--address', address]
   const daemon = spawn('containerd', ['--config', '/dev/null', ...places], { stdio: 'ignore' })
@@ -170,10 +173,10 @@ test('the archive loads into the containerd of a node', async (t) => {
   assert.deepEqual(
     names.filter((name) => name.startsWith(REGISTRY)),
     IMAGES.toSorted(),
-  ) // besides, containerd lists digests
+  ) // containerd also lists the images by digest.
 })
 
-test('the chart is the same as a package, in the index and as an artefact', () => {
+test('the chart package, the repository index and the OCI artifact have the same digest', () => {
   const file = `metallb-${version}.tgz`
   const digest = createHash('sha256')
     .update(readFileSync(join(RELEASE, file)))
@@ -193,7 +196,7 @@ test('the chart is the same as a package, in the index and as an artefact', () =
   for (const image of IMAGES) assert.ok(rendered.includes(`image: ${image}\n`), image)
 })
 
-test('a second build from nothing makes the same files, also by somebody with other habits', () => {
+test('make release is reproducible after a clean rebuild with a different umask', () => {
   const first = read('SHA256SUMS')
   for (const made of ['dist', 'build/native']) rmSync(join(ROOT, made), { recursive: true })
   makeRelease('077')

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `check` on objects instead of files, for tables of its warnings. */
+/** Runs `metallb check` rules on in-memory objects instead of files, for table-driven tests of its warnings. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type KubeObject, keyOfObject, refOf } from '../../src/lib/object.ts'
@@ -7,7 +7,10 @@ import { parseCidr, rangeOf } from '../../src/lib/prefix.ts'
 import type { Problem } from '../../src/lib/problem.ts'
 import { NAMESPACE } from '../model/objects.ts'
 
-/** Name, objects, and `Kind/name field code` of the problems that are expected, errors with `error ` in front. */
+/**
+ * A `check` test case: name, input objects, and the expected problems as `Kind/name field code`, prefixed with `error `
+ * for errors.
+ */
 export type Case = readonly [string, readonly KubeObject[], readonly string[]]
 
 export type PathObjects = Readonly<{
@@ -27,20 +30,23 @@ export type Collect = (files: PathObjects, options: Options) => readonly Problem
 
 export const OPTIONS: Options = { namespace: NAMESPACE, classes: [], networks: [] }
 
-/** Objects as if they had been read from files that say nothing about places. */
+/** Wraps objects as if they had been loaded from files, without source positions. */
 export function asFiles(objects: readonly KubeObject[]): PathObjects {
   const entries = objects.map((object) => ({ key: keyOfObject(object), ref: refOf(object), object }))
   return { entries, problems: [], ignored: new Map(), locate: (problem) => problem, lineOf: () => undefined }
 }
 
-/** A network as the flags give it. */
+/** Builds a Pod or Service network as it would be parsed from the command-line flags. */
 export function network(use: 'Pod' | 'Service', text: string): Options['networks'][number] {
   const cidr = parseCidr(text)
   assert(cidr, text)
   return { use, text, range: rangeOf(cidr) }
 }
 
-/** Runs a table; only problems with one of `codes` are compared, so that a table is about its own rules. */
+/**
+ * Registers one test per case. Only problems with one of `codes` are compared, so that each table covers only its
+ * rules.
+ */
 export function testCases(
   collect: Collect,
   codes: readonly string[],

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A release of the chart from its installation to its end. Each test begins with what the one before has left. */
+/**
+ * Tests a Helm release of the chart from installation to uninstallation. Each test builds on the state that the
+ * previous one left.
+ */
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { before, test } from 'node:test'
@@ -29,9 +32,9 @@ import { replaceIngress } from './replace-ingress.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 const CONFIGURATIONS = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations'
-/** From the command to the first answer for an address. */
+/** Time limit from `helm install` to the first ARP reply for an address. */
 const INSTALLED_MS = 20_000
-/** Block 0.2 of the guides (../cluster/guide-text.ts), with the port that its Prometheus reads. */
+/** The values of guide block 0.2 (../cluster/guide-text.ts), with the port that its Prometheus scrapes. */
 const AS_IN_GUIDES = 'speaker.frr.enabled=true,prometheus.scrapeAnnotations=true,prometheus.metricsPort=7472'
 const SERVICE = `
 apiVersion: v1
@@ -48,13 +51,13 @@ endpoints: [{addresses: [192.168.1.100], conditions: {ready: true}}]
 `
 
 let scene: Scene
-/** A chart of ours before this one: the same with another version. */
+/** Path of an earlier release of the chart, which is the same chart with a lower version. */
 let previous: string
 before(async () => {
   const directory = sandboxDirectory()
-  assert(directory, 'this is run by chart.long.test.ts, in a sandbox')
+  assert(directory, 'this file must be run by chart.long.test.ts, in a sandbox')
   await settleIn()
-  process.channel?.unref() // the launcher may wait for us, not we for it
+  process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
   const cluster = await buildWholeCluster(directory, (line) => process.stdout.write(`${line}\n`))
   scene = { ...cluster, visitor: new Visitor(cluster.client) }
   await run([helmProgram(), 'package', CHART, '--version', '0.0.9', '--destination', directory])
@@ -65,20 +68,20 @@ async function helm(...args: readonly string[]): Promise<string> {
   return await run([helmProgram(), '--kubeconfig', scene.server.kubeconfig, ...SYSTEM, ...args])
 }
 
-/** What installing the release again would change. */
+/** Returns the `kubectl diff` between the release's manifest and the live objects. */
 async function difference(): Promise<string> {
   const manifest = fileOf(scene, await helm('get', 'manifest', 'metallb'))
   return await kubectl(scene, 'diff', '--server-side', '-f', manifest)
 }
 
-test('the first pool is applied together with the installation, and its first address answers within 20 s', async () => {
+test('a pool applied during helm install gets its first address announced within 20 s', async () => {
   await applyText(scene, SERVICE)
   const mark = scene.neighbors.mark()
   const startMs = performance.now()
   const installing = helm('install', 'metallb', previous, '--create-namespace', '--wait', '--set', AS_IN_GUIDES)
   await untilAccepted(() => applyFile(scene, 'pool.yaml'))
   const address = await addressOf(scene, 'shop')
-  await announcerOf(scene, address, mark) // before this, nobody would hear a question
+  await announcerOf(scene, address, mark) // No node would receive an ARP request before this.
   await answererOf(scene, address)
   const tookMs = performance.now() - startMs
   process.stdout.write(`answered after ${Math.round(tookMs)} ms\n`)
@@ -86,7 +89,7 @@ test('the first pool is applied together with the installation, and its first ad
   assert.ok(tookMs < INSTALLED_MS)
 })
 
-test('the chart grants all rights that its programs need', async () => {
+test('the chart grants all RBAC permissions that its components need', async () => {
   const logs = await kubectl(scene, 'logs', ...SYSTEM, '--selector=app=metallb', '--tail=-1', '--max-log-requests=9')
   assert.match(logs, /"msg":"leading"/)
   assert.doesNotMatch(logs, /forbidden/i)
@@ -96,14 +99,14 @@ test('helm test reaches a controller', async () => {
   assert.match(await helm('test', 'metallb'), /Phase: +Succeeded/)
 })
 
-/** `kubectl metallb`. */
+/** Runs `kubectl metallb` and returns its output. */
 async function plugin(...args: readonly string[]): Promise<string> {
   const { kubectl: program, kubeconfig } = scene.server
   const env = ['env', `PATH=${dirname(program)}:${process.env['PATH']}`, `KUBECONFIG=${kubeconfig}`]
   return await run([...env, PLUGIN, ...args])
 }
 
-test('kubectl metallb asks the Pod that leads', async () => {
+test('kubectl metallb status and explain query the leading controller', async () => {
   const status = await plugin('status')
   process.stdout.write(status)
   assert.match(status, /, led by metallb-controller-\S+, /)
@@ -114,13 +117,13 @@ test('kubectl metallb asks the Pod that leads', async () => {
   assert.match(why, /^service default\/shop: it has \S+ from pool first-pool, announced by\snode-\d/)
 })
 
-test('a second look finds nothing to change, also after a new certificate', async () => {
+test('kubectl diff shows no drift from the release, even after the webhook certificate is regenerated', async () => {
   assert.equal(await difference(), '')
   const place = { path: CONFIGURATIONS, name: 'metallb-webhook-configuration' }
   const old = authority(await scene.server.client.get(`${place.path}/${place.name}`))
   const empty = '[{"op": "remove", "path": "/data"}]'
   await kubectl(scene, 'patch', 'secret', 'metallb-webhook-cert', ...SYSTEM, '--type=json', '--patch', empty)
-  await seen(scene, place, (object) => authority(object) !== old, 'there is a new authority')
+  await seen(scene, place, (object) => authority(object) !== old, 'the webhook has a new CA bundle')
   assert.equal(await difference(), '')
 })
 
@@ -128,7 +131,7 @@ function authority(configuration: unknown): unknown {
   return fieldAt(configuration, 'webhooks', 0, 'clientConfig', 'caBundle')
 }
 
-test('an upgrade and a rollback keep the pool and the address', async () => {
+test('helm upgrade and helm rollback keep the pool and the address', async () => {
   const values = 'controller.logLevel=debug,fleet.enabled=true,fleet.cluster=a'
   await helm('upgrade', 'metallb', CHART, '--wait', '--reset-then-reuse-values', '--set', values)
   await pooled()
@@ -138,10 +141,10 @@ test('an upgrade and a rollback keep the pool and the address', async () => {
   assert.match(await helm('list'), /metallb-0\.0\.9/)
 })
 
-test('docs/guides/replace-ingress-nginx.md: the address moves there and back under traffic', () =>
+test('docs/guides/replace-ingress-nginx.md moves the address to the new Service and back under traffic', () =>
   replaceIngress(scene))
 
-test('what is uninstalled leaves the pool and the address, and an installation with a guide’s values takes them up', async () => {
+test('helm uninstall keeps the pool and the address, and a new installation with a guide’s values adopts them', async () => {
   await helm('uninstall', 'metallb', '--wait')
   await pooled()
   await kubectl(scene, 'label', 'nodes', '--all', 'node-role.kubernetes.io/worker=true')
@@ -154,20 +157,20 @@ test('what is uninstalled leaves the pool and the address, and an installation w
   await answererOf(scene, await addressOf(scene, 'shop'))
 })
 
-test('4.17: the script that looks around finds each object by its name, a session that is up, and no open port', async () => {
+test('4.17: the diagnostics script finds each object by name, an established BGP session, and no listener on port 179', async () => {
   const nodes = scene.nodes.map(({ host }) => host.plan.address)
   const router = await startClientRouter(scene, nodes)
   await applyText(scene, CLIENT_ROUTES)
   await until(
     async () => ((await router.routes()).length === nodes.length ? true : undefined),
-    () => `the client is to have a route from each node: ${router.describe()}`,
+    () => `expected the client to have a route from each node: ${router.describe()}`,
     PATIENCE_MS,
   )
   const { status, stdout, stderr } = await runScript(scene, guide('4.17-diagnostics.sh'))
   const said = stderr.trimEnd().split('\n')
-  assert.equal(status, 1, 'as the last of its questions')
+  assert.equal(status, 1, 'the script exits with the status of its last command')
   const refused = nodes.map((node) => `nc: connect to ${node} port 179 (tcp) failed: Connection refused`)
-  assert.deepEqual(said, refused, 'nothing else goes wrong')
+  assert.deepEqual(said, refused, 'the script must print no other errors')
   const sections = stdout.split(/^=== .* ===\n/m).slice(1)
   const [pods = '', objects = '', services = '', summary = '', speakers = '', controllers = ''] = sections
   for (const name of ['controller', 'speaker'])

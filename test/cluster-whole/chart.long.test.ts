@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The chart on nodes with kubelets, from its installation to its end, by the Helm that METALLB_HELM names. */
+/** Tests the chart's lifecycle on an e2e cluster with kubelets, using the Helm version that METALLB_HELM selects. */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -7,7 +7,7 @@ import { removeCgroups } from '../../lab/whole-cluster/machine.ts'
 import { runScript } from '../lab/failover-sandbox.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-/** A sandbox has no way out, by which anything that is missing could come. */
+/** Builds all prerequisites first, because the sandbox has no network access. */
 before(() => {
   execFileSync('make', ['image'], { cwd: ROOT, stdio: 'pipe' })
   execFileSync('tools/build-kubernetes', ['node'], { cwd: ROOT, stdio: 'pipe' })
@@ -15,6 +15,6 @@ before(() => {
 })
 after(() => removeCgroups())
 
-test('the chart on a whole cluster (chart-cases.ts, in a sandbox)', async () => {
+test('the chart installs, upgrades and uninstalls on an e2e cluster (chart-cases.ts, in a sandbox)', async () => {
   await runScript(['--test-force-exit', join(import.meta.dirname, 'chart-cases.ts')])
 })

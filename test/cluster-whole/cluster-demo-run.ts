@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `make cluster-demo` as a user runs it. */
+/** Runs `make cluster-demo` as a child process, the way a user runs it. */
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -12,13 +12,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 const ROOT = join(import.meta.dirname, '../..')
 const CGROUPS = '/sys/fs/cgroup'
 const PATIENCE_MS = 120_000
-/** What a kubelet likes to set for the whole machine. */
+/** Machine-wide sysctls that a kubelet tends to change. */
 const SETTINGS = ['vm/overcommit_memory', 'kernel/panic', 'kernel/panic_on_oops', 'kernel/keys/root_maxkeys']
 
-/** What `make cluster-demo` does first. */
+/** Builds the images, which `make cluster-demo` does first. */
 before(() => execFileSync('make', ['image'], { cwd: ROOT, stdio: 'pipe' }))
 
-/** A demo on a whole cluster: its process, what it prints, and whether anything of it stays. */
+/** A running e2e cluster demo: its process, its output, and checks for leftovers. */
 export class ClusterDemo {
   readonly child: ChildProcess
   output = ''
@@ -36,7 +36,7 @@ export class ClusterDemo {
     return `metallb-lab-${this.child.pid}`
   }
 
-  /** Its exit code, null when a signal ended it. */
+  /** Waits for the demo to exit and returns its exit code, or null if a signal terminated it. */
   async ended(): Promise<number | null> {
     if (this.child.exitCode === null && this.child.signalCode === null) await once(this.child, 'close')
     running.delete(this.child)
@@ -44,13 +44,16 @@ export class ClusterDemo {
   }
 
   async said(words: string): Promise<void> {
-    await eventually(`the demo says "${words}"`, () => {
+    await eventually(`the demo prints "${words}"`, () => {
       assert.equal(this.child.exitCode, null, this.output)
       return this.output.includes(words)
     })
   }
 
-  /** Processes of its sandbox that still live: all of them inherit the name of its directory. */
+  /**
+   * Returns the PIDs of the sandbox's remaining processes. All of them inherit the name of its directory in their
+   * environment.
+   */
   processes(): string[] {
     const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name))
     return pids.filter((pid) => readOrNothing(`/proc/${pid}/environ`).includes(this.id))
@@ -62,12 +65,12 @@ export class ClusterDemo {
   }
 
   assertGone(): void {
-    assert.deepEqual(this.processes(), [], 'processes are left')
-    assert.deepEqual(this.cgroups(), [], 'control groups are left')
-    assert.deepEqual(containers(), CONTAINERS_BEFORE, 'control groups of containers are left')
-    assert.ok(!existsSync(join(tmpdir(), this.id)), 'its directory is left')
-    assert.ok(!readFileSync('/proc/self/mounts', 'utf8').includes(this.id), 'mounts are left')
-    assert.deepEqual(settings(), SETTINGS_BEFORE, 'the machine is not as it was')
+    assert.deepEqual(this.processes(), [], 'processes were not cleaned up')
+    assert.deepEqual(this.cgroups(), [], 'cgroups were not cleaned up')
+    assert.deepEqual(containers(), CONTAINERS_BEFORE, 'container cgroups were not cleaned up')
+    assert.ok(!existsSync(join(tmpdir(), this.id)), "the demo's directory was not cleaned up")
+    assert.ok(!readFileSync('/proc/self/mounts', 'utf8').includes(this.id), 'mounts were not cleaned up')
+    assert.deepEqual(settings(), SETTINGS_BEFORE, "the machine's sysctls have changed")
   }
 }
 
@@ -83,12 +86,12 @@ function settings(): string[] {
   return SETTINGS.map((name) => readFileSync(join('/proc/sys', name), 'utf8'))
 }
 
-/** Where containerd puts those that are in no group of a node. */
+/** Returns the cgroups that containerd creates for containers outside a node's cgroup. */
 function containers(): string[] {
   return globSync('{,*/}k8s.io/*', { cwd: CGROUPS })
 }
 
-/** A process may end while we look at it. */
+/** Returns a file's content, or '' on error, because a process can exit while its /proc entry is read. */
 function readOrNothing(file: string): string {
   try {
     return readFileSync(file, 'utf8')
@@ -99,6 +102,6 @@ function readOrNothing(file: string): string {
 
 export async function eventually(what: string, holds: () => boolean): Promise<void> {
   for (const deadline = performance.now() + PATIENCE_MS; !holds(); await sleep(50)) {
-    assert.ok(performance.now() < deadline, `not in ${PATIENCE_MS / 1000} s: ${what}`)
+    assert.ok(performance.now() < deadline, `timed out after ${PATIENCE_MS / 1000} s waiting until: ${what}`)
   }
 }

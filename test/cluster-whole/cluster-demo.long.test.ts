@@ -7,12 +7,12 @@ import { ClusterDemo, eventually } from './cluster-demo-run.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 
-test('killed, it leaves its control groups and files to the next run; with --keep what it prints works, until Ctrl-C', async () => {
+test('the cluster demo cleans up after a killed run, and with --keep its printed commands work until Ctrl-C', async () => {
   const killed = new ClusterDemo()
   await killed.said('all nodes are Ready')
   killed.child.kill('SIGKILL')
   await killed.ended()
-  await eventually('all its processes have ended', () => killed.processes().length === 0)
+  await eventually('all processes of the killed demo have exited', () => killed.processes().length === 0)
   const next = new ClusterDemo('--keep')
   await next.said('the images are on all nodes')
   killed.assertGone()

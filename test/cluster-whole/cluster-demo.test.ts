@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { CLUSTER_STORY } from '../../lab/whole-cluster/cluster-story.ts'
 import { ClusterDemo } from './cluster-demo-run.ts'
 
-test('the demo passes: every step is seen by the client, in under 4 minutes', async () => {
+test('the cluster demo passes every step in under 4 minutes and leaves nothing behind', async () => {
   const startMs = performance.now()
   const demo = new ClusterDemo()
   assert.equal(await demo.ended(), 0, demo.output)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** 1,000 open connections on a whole cluster. Its argument: the seeds for each mode of kube-proxy. Each test goes on from the last. */
+/**
+ * Tests connection forwarding with 1,000 established connections on an e2e cluster. The argument is the number of seeds
+ * per kube-proxy mode. Each test builds on the state that the previous one left.
+ */
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { before, type TestContext, test } from 'node:test'
@@ -22,7 +25,7 @@ before(async () => {
 
 type Trial = Readonly<{ ips?: readonly string[]; events?: RandomEvents }>
 
-/** Resolves to the connections that broke during the work although their Pod and node lived. */
+/** Runs `work` under load and returns the connections that broke although their Pod and node stayed alive. */
 async function brokenBy(
   t: TestContext,
   work: () => Promise<unknown>,
@@ -37,7 +40,7 @@ async function brokenBy(
   t.diagnostic(
     `${t.name}: ${answered} answers, ${lost.length} broken; ${endedWithPod} ended with their Pod, ${died.length} with their node`,
   )
-  // A client whose Pod lives must hear that its connection is gone.
+  // A client whose Pod is alive must get a reset instead of timing out.
   return [...lost, ...died.filter(({ why, node }) => why === 'silent' && node !== events?.deadNode)]
 }
 
@@ -49,7 +52,7 @@ function assertNone(broken: readonly BrokenConnection[], story: readonly string[
   assert.equal(broken.length, 0, [...story, ...lines].toSorted().join('\n'))
 }
 
-/** Waits until the rules of each node match, or of none. */
+/** Waits until an nftables table that matches the pattern exists on every node, or on none. */
 async function rules(pattern: RegExp, { areThere }: Readonly<{ areThere: boolean }>): Promise<void> {
   for (const { host } of scene.nodes) {
     const isSo = async () => pattern.test(await host.run(['nft', 'list', 'tables'])) === areThere || undefined
@@ -57,19 +60,20 @@ async function rules(pattern: RegExp, { areThere }: Readonly<{ areThere: boolean
   }
 }
 
-/** Waits until `kubectl metallb` prints this, whatever its exit status. */
+/** Waits until the output of `kubectl metallb` matches the pattern, regardless of its exit status. */
 async function pluginSays(pattern: RegExp, ...args: readonly string[]): Promise<void> {
   const { kubectl, kubeconfig } = scene.server
   const env = ['env', `PATH=${dirname(kubectl)}:${process.env['PATH']}`, `KUBECONFIG=${kubeconfig}`]
   let said = ''
   const says = async () =>
     pattern.test((said = await run([...env, 'sh', '-c', '"$@" 2>&1; true', 'sh', PLUGIN, ...args]))) || undefined
-  await until(says, () => `${args.join(' ')} does not say ${pattern.source}:\n${said}`, PATIENCE_MS)
+  await until(says, () => `the output of ${args.join(' ')} does not match ${pattern.source}:\n${said}`, PATIENCE_MS)
 }
 
 const OURS = /metallb/
 
-// This test comes before the random events, in which a dead node misses the end of connections and keeps their conntrack entries.
+// This test runs before the random events, in which a dead node misses the end of connections and keeps their conntrack
+// entries.
 test('drain reports the connections that still pass through the node, and waits for them', async (t) => {
   t.after(() => pluginSays(/announces again/, 'undrain', 'node-1'))
   await scene.order({ type: 'hold', ips: scene.ips.routed, each: 50 })
@@ -85,7 +89,7 @@ test('with connection forwarding, rolling updates refuse and break no connection
 
 for (const [index, mode] of (['nftables', 'iptables'] as const).entries()) {
   for (let seed = index * SEEDS + 1; seed <= (index + 1) * SEEDS; seed++) {
-    test(`30 events, kube-proxy with ${mode}, seed ${seed}`, async (t) => {
+    test(`no connection breaks during 30 random events with kube-proxy in ${mode} mode, seed ${seed}`, async (t) => {
       if (seed === SEEDS + 1) await Promise.all(scene.nodes.map((node) => node.switchProxy(mode)))
       await rules(/kube-proxy/, { areThere: mode === 'nftables' })
       const events = new RandomEvents(scene, seed)
@@ -94,38 +98,42 @@ for (const [index, mode] of (['nftables', 'iptables'] as const).entries()) {
   }
 }
 
-test('status counts the connections that were found, and explain says how', async () => {
+test('status counts the forwarded connections, and explain describes the forwarding', async () => {
   await pluginSays(/^CONNECTIONS +kept on 3 of 3 nodes, [1-9]\d* found on another node$/m, 'status')
   await pluginSays(/kept for TCP: a node asks the former owners/, 'explain', 'service', 'default/lan-local')
 })
 
-test('an upgrade replaces all speakers', async (t) => {
+test('no connection breaks when an upgrade replaces all speakers', async (t) => {
   assertNone(await brokenBy(t, () => rollOut(scene, 'speaker.logLevel=warn')))
 })
 
-// On Layer 2 an address moves while its speaker restarts, and half of such a rollout has no rules. Routes stay.
-test('switched off under routed connections, and the rules go', async (t) => {
+// Only BGP is tested, because its routes stay. A Layer 2 address moves while its speaker restarts, and half of the
+// nodes have no rules during this rollout.
+test('disabling connection forwarding breaks no BGP connection and removes the nftables rules', async (t) => {
   await rules(OURS, { areThere: true })
   assertNone(await brokenBy(t, () => rollOut(scene, 'speaker.connections=off'), { ips: scene.ips.routed }))
   await rules(OURS, { areThere: false })
 })
 
-test('30 events without the search', async (t) => {
+test('30 random events break many connections without connection forwarding', async (t) => {
   const events = new RandomEvents(scene, 1, ['speaker'])
   const broken = await brokenBy(t, () => events.play(), { events })
-  assert.ok(broken.length > CONNECTIONS / 10, 'the events move too few connections to show anything')
+  assert.ok(
+    broken.length > CONNECTIONS / 10,
+    'the events move too few connections for the other tests to be meaningful',
+  )
 })
 
 test('without connection forwarding, a rolling update refuses no connection', async (t) => {
   await assertRollingUpdates(t, scene, { updates: 1, keepsConnections: false })
 })
 
-test('switched on under routed connections', async (t) => {
+test('enabling connection forwarding breaks no BGP connection', async (t) => {
   assertNone(await brokenBy(t, () => rollOut(scene, 'speaker.connections=find'), { ips: scene.ips.routed }))
   await rules(OURS, { areThere: true })
 })
 
-test('an uninstallation leaves no rules', async () => {
+test('helm uninstall removes the nftables rules', async () => {
   await helm(scene, 'uninstall', 'metallb', '--wait')
   await rules(OURS, { areThere: false })
 })

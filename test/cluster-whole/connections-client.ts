@@ -1,29 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A process on the client that keeps connections to lab/whole-cluster/echo.c open, asks on each twice a second, and opens
- * a new connection for each that ends. It takes ClientOrders as messages, and answers each with a ClientTally.
+ * Load generator that runs on the client host. It keeps connections to lab/whole-cluster/echo.c open, sends two
+ * requests per second on each, and replaces every connection that ends. It receives LoadClientCommands over IPC and
+ * replies to each with LoadClientStats.
  *
- * It takes each port only once in some minutes, because a reused port can still mislead a node by chance
- * (docs/guides/connections.md). test/lab/connections-cases.ts reuses ports.
+ * A source port is reused only after several minutes, because a reused port can occasionally match stale state on a
+ * node (docs/guides/connections.md). test/lab/connections-cases.ts covers port reuse.
  */
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /**
- * `hold`: closes all connections, opens so many to each address, and begins a new tally. `forget`: closes those to Pods
- * of the node. `settle`: waits until all connections are open and have answered once more.
+ * IPC command for the load client. `hold` closes all connections, opens `each` connections per address, and resets the
+ * statistics. `forget` closes the connections to Pods on a node. `settle` waits until all connections are open and have
+ * received another response.
  */
 export type ClientOrder = Readonly<
   { type: 'hold'; ips: readonly string[]; each: number } | { type: 'forget'; node: string } | { type: 'settle' }
 >
 
-/** A connection that ended while its Pod had not said goodbye. `seen`: the client's address as the Pod saw it. */
+/**
+ * A connection that ended without an orderly shutdown by its Pod. `sourceAddress` is the client's address as the Pod
+ * saw it.
+ */
 export type BrokenConnection = Readonly<{
   ip: string
   node: string
   seen: string
   why: string
-  /** Since 1970. */
+  /** Unix time in milliseconds. */
   openedMs: number
   brokenMs: number
 }>
@@ -41,16 +46,20 @@ type Line = {
 }
 
 const ASK_MS = 500
-/** A new connection may have gone to a Pod that has just died. */
+/** Timeout for the first response. A new connection may have gone to a Pod that has just died. */
 const OPEN_MS = 1500
-/** Longer than routers need to give up a dead node, and TCP to try again after that. */
+/**
+ * Timeout for later responses. It exceeds the time that routers need to detect a dead node, plus a TCP retransmission.
+ */
 const SILENT_MS = 20_000
-/** Clients open and close connections all the time, so that each node that announces gets some. */
+/**
+ * Probability per interval that a connection is replaced. Constant churn gives every announcing node some connections.
+ */
 const TURNOVER = 0.02
 
 const PORTS = { first: 2000, count: 62_000 }
 
-/** By address, the number of connections so far. */
+/** Number of connections opened so far, by address. */
 const opened = new Map<string, number>()
 const lines = new Set<Line>()
 let wanted: Readonly<{ ips: readonly string[]; each: number }> = { ips: [], each: 0 }
@@ -77,7 +86,7 @@ function open(ip: string): void {
   socket.on('end', () => end(line, 'closed'))
 }
 
-/** `why`: it broke. */
+/** Closes a connection. If `reason` is given, an established connection is recorded as broken. */
 function end(line: Line, why?: string): void {
   const { ip, node, seen, openedMs, socket } = line
   if (lines.delete(line) && why && node !== '')
@@ -89,7 +98,8 @@ function askAll(): void {
   for (const line of lines) {
     if (line.askedMs > 0) {
       if (Date.now() - line.askedMs > (line.node === '' ? OPEN_MS : SILENT_MS)) end(line, 'silent')
-      // A node may die between the ACK of a question and its answer. Only a client that sends can get a reset.
+      // A node may die between acknowledging a request and responding to it. Only a client that keeps sending can get a
+      // reset.
       else if (line.node !== '') line.socket.write('?')
     } else if (!isSettling && Math.random() < TURNOVER) end(line)
     else {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Thirty ordinary events under open connections. The next one does not wait until the cluster has got over the last. */
+/**
+ * Runs 30 random, routine disruptions while connections are open. An event does not wait for the cluster to recover
+ * from the previous one.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fieldAt } from '../../lab/cluster/field.ts'
 import { readText } from '../../lab/read-text.ts'
@@ -14,32 +17,32 @@ import type { ConnectionScene } from './connections-scene.ts'
 import { SYSTEM } from './guide-cluster.ts'
 
 const EVENTS = 30
-/** All connections are asked at least once in this time. */
+/** Delay between events. Every connection sends at least one request in this time. */
 const BETWEEN_MS = 600
-/** Longer than the router waits for a session. */
+/** Duration of a power outage, which exceeds the router's BGP hold time. */
 const OFF_MS = 4000
 const BACK_MS = 120_000
 
 export class RandomEvents {
-  /** What happened, with its time, for the message of a failure. */
+  /** Timestamped log of the events, for assertion messages. */
   readonly story: string[] = []
   readonly #scene: ConnectionScene
   readonly #random: () => number
   readonly #containers: readonly string[]
   #drained: ClusterNode | null = null
   #unrouted: number | null = null
-  /** A speaker Pod or a node that is on its way back. One at a time, as in a rollout. */
+  /** The pending recovery of a speaker Pod or a node. There is only one at a time, as in a rollout. */
   #recovery: Promise<void> | null = null
   #outage: Readonly<{ node: ClusterNode; fromMs: number; untilMs: number }> | null = null
 
-  /** `containers`: those of a speaker Pod that may be killed. */
+  /** `containers` are the containers of a speaker Pod that may be killed. */
   constructor(scene: ConnectionScene, seed: number, containers: readonly string[] = ['speaker', 'connections']) {
     this.#containers = containers
     this.#scene = scene
     this.#random = randomOf(seed)
   }
 
-  /** Resolves when all is as before. One of the first events is a node without power. */
+  /** Runs all events and resolves when the cluster has recovered. One of the first events cuts a node's power. */
   async play(): Promise<void> {
     const outageAt = Math.floor(this.#random() * 8)
     const gentle = [() => this.#drain(), () => this.#drain(), () => this.#reroute(), () => this.#replacePod()]
@@ -54,15 +57,15 @@ export class RandomEvents {
     await this.#recovery
   }
 
-  /** The name of the node that lost its power. */
+  /** Name of the node that lost power. */
   get deadNode(): string | undefined {
     return this.#outage?.node.name
   }
 
-  /** Whether the connection was open when its Pod's node, or the node at which it began, lost its power. */
+  /** Reports whether a connection was open when its Pod's node or its ingress node lost power. */
   diedWithNode({ node, seen, openedMs, brokenMs }: BrokenConnection): boolean {
     if (!this.#outage || openedMs > this.#outage.untilMs || brokenMs < this.#outage.fromMs) return false
-    // With policy Cluster, a Pod on another node sees the address of the node at which the connection began.
+    // With policy Cluster, a Pod on another node sees the address of the connection's ingress node.
     return node === this.#outage.node.name || seen === this.#outage.node.host.plan.address
   }
 
@@ -73,16 +76,16 @@ export class RandomEvents {
   async #drain(): Promise<void> {
     const node = this.#drained ?? this.#pick(this.#scene.nodes)
     this.#drained = this.#drained ? null : node
-    this.#tell(`${node.name} is ${this.#drained ? 'drained' : 'taken back'}`)
+    this.#tell(`${node.name} is ${this.#drained ? 'drained' : 'undrained'}`)
     await kubectl(this.#scene, 'annotate', 'node', node.name, `metallb.io/drain${this.#drained ? '=test' : '-'}`)
   }
 
-  /** The router loses a next hop, or gets it back, and spreads all flows anew. */
+  /** Disables or re-enables one of the router's next hops, which rehashes all flows. */
   async #reroute(): Promise<void> {
     const index = this.#unrouted ?? Math.floor(this.#random() * this.#scene.nodes.length)
     this.#unrouted = this.#unrouted === null ? index : null
     const verb = this.#unrouted === null ? 'enable' : 'disable'
-    this.#tell(`the router is told to ${verb} its session with node-${index + 1}`)
+    this.#tell(`the router ${verb}s its session with node-${index + 1}`)
     await this.#scene.router.command(`${verb} n${index}`)
   }
 
@@ -96,7 +99,10 @@ export class RandomEvents {
     await client.request('DELETE', `/api/v1/namespaces/default/pods/${pod.metadata.name}`)
   }
 
-  /** The kubelet waits ever longer with a container that has ended before, so such a Pod is replaced instead. */
+  /**
+   * Kills a container of a speaker Pod. A Pod that has restarted before is deleted instead, to avoid the kubelet's
+   * growing restart backoff.
+   */
   async #kill(container: string): Promise<void> {
     const node = this.#pick(this.#scene.nodes)
     const before = await this.#speakerPod(node)
@@ -119,7 +125,7 @@ export class RandomEvents {
   async #cutPower(): Promise<void> {
     const node = this.#pick(this.#scene.nodes)
     const before = await this.#speakerPod(node)
-    this.#tell(`${node.name} loses its power`)
+    this.#tell(`${node.name} loses power`)
     const fromMs = Date.now()
     await node.powerOff()
     this.#outage = { node, fromMs, untilMs: Date.now() }
@@ -145,7 +151,7 @@ export class RandomEvents {
         undefined
       )
     }
-    await until(isNew, () => `the speaker of ${node.name} does not come back`, BACK_MS)
+    await until(isNew, () => `the speaker of ${node.name} did not restart`, BACK_MS)
     this.#tell(`the speaker of ${node.name} is ready`)
   }
 
@@ -155,7 +161,7 @@ export class RandomEvents {
 
   #pick<One>(some: readonly One[]): One {
     const one = some[Math.floor(this.#random() * some.length)]
-    if (one === undefined) throw new RangeError('there is nothing to choose from')
+    if (one === undefined) throw new RangeError('cannot pick from an empty list')
     return one
   }
 }

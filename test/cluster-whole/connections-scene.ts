@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A whole cluster with four Services: on Layer 2 and by BGP, each with policy Local and Cluster. The client is a router,
- * too, which spreads its connections over all nodes that announce.
+ * Test fixture: an e2e cluster with four Services, on Layer 2 and BGP, each with policy Local and Cluster. The client
+ * is also a router that spreads its connections over all announcing nodes (ECMP).
  */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -23,9 +23,9 @@ import { BIRD_EXTRA } from './router-hosts.ts'
 export type ConnectionScene = Scene &
   Readonly<{
     router: Bird
-    /** The addresses of the Services. */
+    /** The addresses of the Services, by pool. */
     ips: Readonly<Record<'lan' | 'routed', readonly string[]>>
-    /** One order at a time. */
+    /** Sends a command to the load client and returns its statistics. Calls must not overlap. */
     order(order: ClientOrder): Promise<ClientTally>
   }>
 
@@ -88,12 +88,14 @@ spec: { type: LoadBalancer, externalTrafficPolicy: ${policy}, selector: { app: e
 `
 }
 
-/** Only inside a sandbox. The chart is installed with `speaker.connections=find`. */
+/**
+ * Creates an e2e cluster and installs the chart with connection forwarding enabled. It must be called inside a sandbox.
+ */
 export async function openConnectionScene(): Promise<ConnectionScene> {
   const directory = sandboxDirectory()
-  assert(directory, 'this is run by connections.long.test.ts, in a sandbox')
+  assert(directory, 'this file must be run by connections.long.test.ts, in a sandbox')
   await settleIn()
-  process.channel?.unref() // the launcher may wait for us, not we for it
+  process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
   const cluster = await buildWholeCluster(directory, () => {}, { archives: [await echoImage(directory), IMAGE] })
   const scene = { ...cluster, visitor: new Visitor(cluster.client) }
   await scene.client.run(['sh', '-c', 'echo 1 >/proc/sys/net/ipv4/fib_multipath_hash_policy'])
@@ -126,7 +128,7 @@ export async function helm({ server }: Scene, ...args: readonly string[]): Promi
   return await run([helmProgram(), '--kubeconfig', server.kubeconfig, ...SYSTEM, ...args])
 }
 
-/** Upgrades the release with one value; resolves when all speakers are replaced. */
+/** Upgrades the Helm release with one changed value, and resolves when all speakers have been replaced. */
 export async function rollOut(scene: Scene, value: string): Promise<void> {
   await helm(scene, 'upgrade', 'metallb', CHART, '--reuse-values', '--set', value)
   await kubectl(scene, 'rollout', 'status', 'daemonset/metallb-speaker', ...SYSTEM, '--timeout=150s')

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Open connections on a whole cluster with the real kube-proxy. CONNECTION_SEEDS: the seeds for each of its modes.
- * ROLLING_UPDATES: run only rolling updates instead, so many with and without connection forwarding.
+ * Tests connection forwarding on an e2e cluster with the real kube-proxy. CONNECTION_SEEDS is the number of seeds per
+ * kube-proxy mode. If ROLLING_UPDATES is set, only that many rolling updates run instead, with and without connection
+ * forwarding.
  */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -15,7 +16,7 @@ const UPDATES = Number(process.env['ROLLING_UPDATES'] ?? 0)
 const [SCRIPT, COUNT] = UPDATES > 0 ? ['rolling-updates-cases.ts', UPDATES] : ['connections-cases.ts', SEEDS]
 const LIMIT_MS = 700_000 + (UPDATES > 0 ? UPDATES * 60_000 : SEEDS * 240_000)
 
-/** A sandbox has no way out, by which anything that is missing could come. */
+/** Builds all prerequisites first, because the sandbox has no network access. */
 before(() => {
   execFileSync('make', ['image'], { cwd: ROOT, stdio: 'pipe' })
   execFileSync('tools/build-kubernetes', ['node'], { cwd: ROOT, stdio: 'pipe' })
@@ -23,7 +24,7 @@ before(() => {
 })
 after(() => removeCgroups())
 
-test(`open connections on a whole cluster (${SCRIPT}, in a sandbox)`, {
+test(`established connections survive disruptions on an e2e cluster (${SCRIPT}, in a sandbox)`, {
   timeout: LIMIT_MS + 10_000,
 }, async (t) => {
   const said = await runScript(['--test-force-exit', join(import.meta.dirname, SCRIPT), String(COUNT)], LIMIT_MS)

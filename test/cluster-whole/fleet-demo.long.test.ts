@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `make fleet-demo` as a user runs it: it passes with the figures that it asserts, and nothing of it stays. */
+/** Runs `make fleet-demo` the way a user does, and verifies that it meets its thresholds and leaves nothing behind. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -10,12 +10,21 @@ import { DemoRun, eventually, outcomesOf } from '../lab/demo-run.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const DEMO = 'lab/fleet/demo.ts'
-/** In each cluster: etcd, API server and what they start with. */
+/**
+ * Number of processes that shows that the clusters are starting: etcd, the API server and their launchers in each
+ * cluster.
+ */
 const SOME_PROCESSES = 6
-/** Three clusters on two cores: a busy machine is not a slow program. `make test-demos` and `make fleet-demo` have the bounds themselves. */
+/**
+ * Factor on the time limits, because three clusters on two cores overload the machine. `make test-demos` and `make
+ * fleet-demo` enforce the exact limits.
+ */
 const TOLERANCE = 2
 
-/** Types the command in another terminal until it succeeds: the clusters still recover from the last steps. */
+/**
+ * Runs a command until it succeeds and asserts its output. Retries are needed because the clusters are still recovering
+ * from the last steps.
+ */
 async function prints(command: string, expected: RegExp): Promise<void> {
   let said = ''
   const succeeds = () => {
@@ -27,7 +36,7 @@ async function prints(command: string, expected: RegExp): Promise<void> {
   assert.match(said, expected)
 }
 
-test('the demo of several clusters passes, and the commands that it prints with --keep work', async () => {
+test('the fleet demo passes, and the commands that it prints with --keep work', async () => {
   const startMs = performance.now()
   const demo = new DemoRun(DEMO, ['--keep', `--tolerance=${TOLERANCE}`])
   const isOver = () => demo.output.includes('This kubectl has') || demo.child.exitCode !== null
@@ -47,9 +56,9 @@ test('the demo of several clusters passes, and the commands that it prints with 
   demo.assertGone()
 })
 
-test('Ctrl-C while clusters start ends all of them and removes the files', async () => {
+test('Ctrl-C during startup of the fleet demo stops all clusters and removes their files', async () => {
   const demo = new DemoRun(DEMO)
-  await eventually('some programs run', () => demo.processes().length > SOME_PROCESSES)
+  await eventually('some processes have started', () => demo.processes().length > SOME_PROCESSES)
   demo.child.kill('SIGINT')
   assert.equal(await demo.ended(), 130, demo.output)
   demo.assertGone()

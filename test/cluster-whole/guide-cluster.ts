@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A whole cluster that was set up by the guides: a hardened speaker, and labels that say which nodes get one. */
+/**
+ * Test fixture: an e2e cluster set up according to third-party MetalLB guides, with a hardened speaker and node labels
+ * that select where it runs.
+ */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -28,22 +31,25 @@ export const SYSTEM = ['-n', 'metallb-system'] as const
 const MANIFEST = join(import.meta.dirname, '../../deploy/manifests/metallb-native.yaml')
 const NODES = ['node-1', 'node-2', 'node-3']
 const POOL = Array.from({ length: 11 }, (_, at) => `192.168.1.${240 + at}`)
-/** Of the pool, one that node-3 answers for as soon as it has a speaker. */
+/** A pool address that node-3 wins as soon as it has a speaker. */
 export const ADDRESS = POOL.find((ip) => winnerOf({ candidates: NODES, ads: [], ip }) === 'node-3') ?? ''
 
-/** Parts of a DaemonSet, as the guides have them, and the name that each gives it. */
+/** The guides' DaemonSet patches, each with the DaemonSet name that it uses. */
 const PATCHES = [
   ['4.11-speaker-hardened.yaml', 'metallb-speaker-hardened'],
   ['4.20-speaker-optimized.yaml', 'metallb-speaker-optimized'],
   ['1.9-speaker-affinity.yaml', ''],
 ] as const
 
-/** node-3 has no speaker: it lacks one of the labels that the guides ask for. */
+/**
+ * Creates the e2e cluster for the guide tests. node-3 has no speaker, because it is missing one of the labels that the
+ * guides require.
+ */
 export async function openGuideCluster(): Promise<Scene> {
   const directory = sandboxDirectory()
-  assert(directory, 'this is run by guides.long.test.ts, in a sandbox')
+  assert(directory, 'this file must be run by guides.long.test.ts, in a sandbox')
   await settleIn()
-  process.channel?.unref() // the launcher may wait for us, not we for it
+  process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
   const cluster = await buildWholeCluster(directory, (line) => process.stdout.write(`${line}\n`), { kind: '-debug' })
   const scene = { ...cluster, visitor: new Visitor(cluster.client) }
   await kubectl(scene, 'label', 'nodes', '--all', 'metallb.universe.tf/speaker=true')
@@ -61,7 +67,7 @@ export async function openGuideCluster(): Promise<Scene> {
   return scene
 }
 
-/** Nothing has to run behind it: what is looked at is who answers for its address. */
+/** A Service without real backends. The tests only check which node answers ARP for its address. */
 const SERVICE = `
 apiVersion: v1
 kind: Service
@@ -92,7 +98,7 @@ export function fileOf({ directory }: Scene, text: string): string {
   return file
 }
 
-/** The nodes that have a speaker, once there are so many, all as the DaemonSet says now and ready. */
+/** Waits until `count` speakers are up to date and ready, and returns the names of their nodes. */
 export async function speakersOn(scene: Scene, count: number): Promise<string[]> {
   const place = { path: '/apis/apps/v1/namespaces/metallb-system/daemonsets', name: 'speaker' }
   const isSettled = (object: unknown) => {
@@ -107,32 +113,32 @@ export async function speakersOn(scene: Scene, count: number): Promise<string[]>
   return living.map((pod) => String(fieldAt(pod, 'spec', 'nodeName'))).toSorted()
 }
 
-/** Resolves when this node answers for the address. */
+/** Waits until the given node answers ARP for the Service's address. */
 export async function answersFrom(scene: Scene, node: string): Promise<void> {
   await until(
     async () => ((await answererOf(scene, ADDRESS)) === node ? true : undefined),
-    () => `${node} is to answer for ${ADDRESS}`,
+    () => `expected ${node} to answer ARP for ${ADDRESS}`,
     PATIENCE_MS,
   )
 }
 
 const isSpeaker = (pid: string) => readText(`/proc/${pid}/cmdline`)?.split('\0').includes('speaker') ?? false
 
-/** The process of the speaker of a node, which is on the node's own network. */
+/** Returns the PID of a node's speaker, which runs in the node's network namespace. */
 async function speakerProcess(node: string): Promise<string> {
   const pids = (await run(['ip', 'netns', 'pids', node])).split('\n').filter((pid) => pid !== '' && isSpeaker(pid))
   const [pid] = pids
-  assert.ok(pid !== undefined && pids.length === 1, `${node} has one speaker`)
+  assert.ok(pid !== undefined && pids.length === 1, `expected exactly one speaker on ${node}`)
   return pid
 }
 
-/** What the kernel says of it (proc_pid_status(5)): the value of a field such as `Seccomp`. */
+/** Returns a field, such as `Seccomp`, from /proc/PID/status of a node's speaker (proc_pid_status(5)). */
 export async function speakerStatus(node: string, field: string): Promise<string | undefined> {
   const status = readText(`/proc/${await speakerProcess(node)}/status`) ?? ''
   return new RegExp(`^${field}:\\s*(.*)$`, 'm').exec(status)?.[1]
 }
 
-/** Kills it without a word; the kubelet starts it again. */
+/** Kills a node's speaker with SIGKILL. The kubelet then restarts it. */
 export async function crashSpeaker(node: string): Promise<void> {
   process.kill(Number(await speakerProcess(node)), 'SIGKILL')
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The world of the guide to several routers: three of them, its objects, and a client that comes by the first one. */
+/**
+ * Test fixture for the guide to multiple BGP routers: three routers, the guide's objects, and a client that routes
+ * through the first router.
+ */
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,10 +18,13 @@ import { BIRD_EXTRA, routerHost } from './router-hosts.ts'
 export const SERVICE_IP = '192.168.1.240'
 const ROUTERS = ['192.168.1.1', '192.168.1.2', '192.168.1.3']
 const WEB = join(import.meta.dirname, '../../lab/whole-cluster/manifests/web.yaml')
-/** No node has the guide's source address here, so each node has sessions. */
+/** The guide's BGPPeers without sourceAddress, which no node has here, so that every node has sessions. */
 const PEERS = guide('2.6-peers.yaml').replaceAll(/\n {2}sourceAddress: .*/g, '')
 
-/** In place of what was configured before; resolves when each router knows the way to the guide's Service by all nodes. */
+/**
+ * Replaces the current configuration with the guide's and starts three routers. Resolves when each router has a route
+ * to the guide's Service through every node.
+ */
 export async function openRouters(scene: Scene): Promise<readonly Bird[]> {
   await kubectl(scene, 'delete', 'service', 'shop')
   const kinds = 'bgpadvertisements,l2advertisements,bgppeers,ipaddresspools'
@@ -50,23 +56,26 @@ async function start({ nodes }: Scene, router: Bird): Promise<void> {
   await router.start({ asn: 64_501, routerId: address, neighbors, extra: BIRD_EXTRA })
 }
 
-/** Resolves when a router knows so many ways to the Service. */
+/** Waits until a router has `count` routes to the Service. */
 export async function hasRoutes(router: Bird, count: number): Promise<void> {
   const routes = async () => (await router.routes()).filter(({ prefix }) => prefix === `${SERVICE_IP}/32`)
   await until(
     async () => ((await routes()).length === count ? true : undefined),
-    async () => `${router.name} is to have ${count} routes to ${SERVICE_IP}: ${JSON.stringify(await routes())}`,
+    async () => `expected ${router.name} to have ${count} routes to ${SERVICE_IP}: ${JSON.stringify(await routes())}`,
     PATIENCE_MS,
   )
 }
 
-/** The client sends what is for the Service to the first router, which falls back on the second one. */
+/** Routes the client's traffic for the Service to the first router, which falls back to the second. */
 export async function goByRouters({ client }: Scene, [first]: readonly Bird[]): Promise<void> {
   await client.run(['ip', 'route', 'add', `${SERVICE_IP}/32`, 'via', ROUTERS[0] ?? ''])
   await first?.host.run(['ip', 'route', 'add', `${SERVICE_IP}/29`, 'via', ROUTERS[1] ?? ''])
 }
 
-/** When each session of a router came up; empty for one that is not. */
+/**
+ * Returns the time at which each of a router's BGP sessions was established, or an empty string for a session that is
+ * down.
+ */
 export async function sessionsOf({ nodes }: Scene, router: Bird): Promise<string[]> {
   return await Promise.all(nodes.map(async ({ host }) => (await router.session(host.plan.address)).upSince))
 }

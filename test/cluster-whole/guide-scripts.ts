@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Scripts of the guides on a whole cluster: each runs on the client, with kubectl itself. */
+/**
+ * Runs the shell scripts of third-party guides against an e2e cluster, on the client host and with the real kubectl.
+ */
 import { execFile } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
@@ -10,7 +12,10 @@ import { fileOf } from './guide-cluster.ts'
 
 export type Outcome = Readonly<{ status: number; stdout: string; stderr: string }>
 
-/** Runs a script to its end. Programs in the directory `before` take the place of those of the system. */
+/**
+ * Runs a shell script on the client host until it exits. Executables in the directory `pathPrefix` override those of
+ * the system.
+ */
 export async function runScript(scene: Scene, text: string, before = ''): Promise<Outcome> {
   const { kubectl, kubeconfig } = scene.server
   const env = {
@@ -27,7 +32,7 @@ export async function runScript(scene: Scene, text: string, before = ''): Promis
   return await promise
 }
 
-/** The client as a router, and what speakers have to be told to send it all routes. */
+/** Address of the client host, followed by the manifests that make the speakers send it all routes as a BGP peer. */
 export const CLIENT = '192.168.1.100'
 export const CLIENT_ROUTES = `
 apiVersion: metallb.io/v1beta2
@@ -40,7 +45,7 @@ kind: BGPAdvertisement
 metadata: { name: first-pool, namespace: metallb-system }
 `
 
-/** Starts BIRD on the client, for sessions with the nodes of these addresses. */
+/** Starts BIRD on the client host, with BGP sessions to the nodes at the given addresses. */
 export async function startClientRouter(
   scene: Scene,
   nodes: readonly string[],

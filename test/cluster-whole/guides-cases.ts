@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What guides to MetalLB say of Pods that run, in their order of a day: one cluster for all, so each test begins with
- * what the one before has left. Titles begin with the numbers of blocks (../cluster/guide-blocks.ts).
+ * Tests what third-party MetalLB guides claim about running Pods, in the order in which an operator would meet them.
+ * All tests share one cluster, so each builds on the state that the previous one left. Titles start with the numbers of
+ * the guide blocks (../cluster/guide-blocks.ts).
  */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -32,7 +33,7 @@ import { goByRouters, hasRoutes, openRouters, SERVICE_IP, sessionsOf } from './g
 import { CLIENT, CLIENT_ROUTES, runScript, startClientRouter } from './guide-scripts.ts'
 
 const EXCLUDED = 'node.kubernetes.io/exclude-from-metallb'
-/** The control plane: a host of the link that Pods reach through their node, as they reach a router. */
+/** Address of the control plane, which stands in for a router: an on-link host that Pods reach through their node. */
 const ROUTER = '192.168.1.10'
 
 let scene: Scene
@@ -43,27 +44,27 @@ before(async () => {
 const macOf = (name: string) => scene.nodes.find((node) => node.name === name)?.host.plan.mac ?? ''
 const anySpeakerOn = async (node: string) => await speakerOn(scene, node, isPodReady)
 
-test('4.11, 4.20: hardened as a whole the speakers start, on the nodes that are labelled, and answer', async () => {
+test('4.11, 4.20: fully hardened speakers start on the labeled nodes and answer ARP', async () => {
   assert.deepEqual(await speakersOn(scene, 2), ['node-1', 'node-2'])
   const pod = await anySpeakerOn('node-1')
   const spec = JSON.parse(await kubectl(scene, 'get', 'pod', pod, ...SYSTEM, '-o', 'json')).spec
   assert.equal(spec.securityContext.runAsNonRoot, true)
-  assert.equal(await speakerStatus('node-1', 'Seccomp'), '2', 'system calls go through the filter of the runtime')
+  assert.equal(await speakerStatus('node-1', 'Seccomp'), '2', "the runtime's seccomp filter must be active")
   assert.notEqual(await answererOf(scene, ADDRESS), 'node-3')
 })
 
-test('4.20: a node that gets the label gets a speaker, and is a candidate from then on', async () => {
+test('4.20: a newly labeled node gets a speaker and becomes an election candidate', async () => {
   await kubectl(scene, 'label', 'node', 'node-3', 'metallb.io/speaker=enabled')
   await speakersOn(scene, 3)
   await answersFrom(scene, 'node-3')
 })
 
-test('2.16: ping in the Pod of the controller, which has no capability', async () => {
+test('2.16: ping works in the controller Pod, which has no capabilities', async () => {
   const said = await kubectl(scene, 'exec', ...SYSTEM, 'deploy/controller', '--', 'ping', '-c', '3', ROUTER)
   assert.match(said, /\b3 packets transmitted, 3 received\b/)
 })
 
-test('4.19: tcpdump in the Pod of the speaker shows question and answer, and no link has the address', async () => {
+test('4.19: tcpdump in the speaker Pod shows the ARP request and reply, and no interface has the Service address', async () => {
   const pod = await anySpeakerOn('node-3')
   const inside = ['--kubeconfig', scene.server.kubeconfig, 'exec', ...SYSTEM, pod, '--']
   const dump = spawn(scene.server.kubectl, [...inside, 'tcpdump', '-i', 'eth0', 'arp'])
@@ -72,7 +73,7 @@ test('4.19: tcpdump in the Pod of the speaker shows question and answer, and no 
   const hasSaid = async (words: RegExp) =>
     await until(
       () => (words.test(said) ? true : undefined),
-      () => `tcpdump is to say ${words}: ${said}`,
+      () => `expected tcpdump to print ${words}: ${said}`,
       PATIENCE_MS,
     )
   await hasSaid(/listening on eth0/)
@@ -86,13 +87,13 @@ test('4.19: tcpdump in the Pod of the speaker shows question and answer, and no 
   assert.ok(!addresses.includes(ADDRESS), addresses)
 })
 
-test('1.20: with its budget, one controller of three may be evicted, and a second one not', async () => {
+test('1.20: the PodDisruptionBudget allows evicting one of three controllers, but not a second', async () => {
   await kubectl(scene, 'apply', '-f', fileOf(scene, guide('1.20-disruption-budgets.yaml')))
   const budget = '/apis/policy/v1/namespaces/metallb-system/poddisruptionbudgets/controller-pdb'
   const { client } = scene.server
   await until(
     async () => (fieldAt(await client.get(budget), 'status', 'disruptionsAllowed') === 1 ? true : undefined),
-    () => 'the budget is to allow one disruption',
+    () => 'expected the PodDisruptionBudget to allow one disruption',
     PATIENCE_MS,
   )
   const pods = '/api/v1/namespaces/metallb-system/pods'
@@ -112,8 +113,9 @@ test('1.20: with its budget, one controller of three may be evicted, and a secon
 })
 
 /**
- * What a client sees while `work` takes the address from a node: who answers next, and how long after the node's last
- * answer. Less than nothing: the node went on until the next one had begun, so nobody waited, however busy this machine is.
+ * Measures a failover that `work` triggers, as a client sees it: the next responder, and the time since the old node's
+ * last ARP reply. A negative gap means that the old node kept replying until its successor started, so there was no
+ * outage regardless of machine load.
  */
 async function failOver(from: string, work: () => Promise<void>): Promise<{ next: string; silenceMs: number }> {
   const prober = new Prober(scene.client, [ADDRESS])
@@ -136,14 +138,14 @@ async function failOver(from: string, work: () => Promise<void>): Promise<{ next
   }
 }
 
-test('1.11: the speaker that leads crashes: another one answers within a second', async () => {
+test('1.11: another speaker answers ARP within a second after the leading speaker crashes', async () => {
   const { next, silenceMs } = await failOver('node-3', () => crashSpeaker('node-3'))
   assert.notEqual(next, '')
   assert.ok(silenceMs < 1000, `${silenceMs} ms`)
   await answersFrom(scene, 'node-3')
 })
 
-test('1.9, 1.11: its node is excluded: its Pod goes and stays away, nobody waits, and the next one says it leads', async () => {
+test("1.9, 1.11: excluding the leader's node removes its speaker without an outage, and the successor logs that it leads", async () => {
   const since = `--since-time=${new Date().toISOString()}`
   const { next, silenceMs } = await failOver('node-3', async () => {
     await kubectl(scene, 'label', 'node', 'node-3', `${EXCLUDED}=true`)
@@ -164,7 +166,7 @@ spec:
   template: { spec: { containers: [{ name: speaker, securityContext: { runAsNonRoot: true, runAsUser: 65534 } }] } }
 `
 
-test('4.11: a speaker forced to be non-root is ready, says what it lacks, sends routes and answers nobody', async () => {
+test('4.11: a speaker forced to run as non-root is ready, logs the missing CAP_NET_RAW, sends BGP routes and answers no ARP', async () => {
   await patchSpeaker(scene, NON_ROOT)
   const former = await anySpeakerOn('node-3')
   await kubectl(scene, 'delete', 'pod', former, ...SYSTEM)
@@ -177,7 +179,8 @@ test('4.11: a speaker forced to be non-root is ready, says what it lacks, sends 
   await applyText(scene, CLIENT_ROUTES)
   await until(
     async () => (await router.routes()).find(({ prefix }) => prefix === `${ADDRESS}/32`),
-    async () => `the router is to hear ${ADDRESS} from node-3: ${JSON.stringify(await router.session(address))}`,
+    async () =>
+      `expected the router to receive ${ADDRESS} from node-3: ${JSON.stringify(await router.session(address))}`,
     PATIENCE_MS,
   )
   assert.notEqual(await answererOf(scene, ADDRESS), 'node-3')
@@ -186,7 +189,7 @@ test('4.11: a speaker forced to be non-root is ready, says what it lacks, sends 
 let routers: readonly Bird[] = []
 const linesOf = (text: string) => text.trimEnd().split('\n')
 
-test('1.22: the script that checks health: no warning, sessions in the logs; corrected, the Service that waits', async () => {
+test('1.22: the health check script prints sessions and no warning, and its corrected version finds a pending Service', async () => {
   routers = await openRouters(scene)
   const script = guide('1.22-healthcheck.sh')
   const { status, stdout } = await runScript(scene, script)
@@ -205,7 +208,7 @@ test('1.22: the script that checks health: no warning, sessions in the logs; cor
   await kubectl(scene, 'delete', 'service', 'waits')
 })
 
-/** No pool has its address. */
+/** A Service that stays pending because its address is in no pool. */
 const WAITING = `
 apiVersion: v1
 kind: Service
@@ -213,7 +216,7 @@ metadata: { name: waits, namespace: default }
 spec: { type: LoadBalancer, loadBalancerIP: 192.0.2.1, ports: [{ port: 80 }] }
 `
 
-test('2.15: the script that looks around: peers, the Service, pools, and what became of sessions', async () => {
+test('2.15: the monitoring script lists peers, the Service, pools and BGP session events', async () => {
   const { status, stdout, stderr } = await runScript(scene, guide('2.15-monitor.sh'))
   assert.deepEqual([status, stderr], [0, ''])
   for (const at of [1, 2, 3]) assert.match(stdout, new RegExp(`^router-${at} +64500 +192\\.168\\.1\\.${at}$`, 'm'))
@@ -227,11 +230,11 @@ test('2.15: the script that looks around: peers, the Service, pools, and what be
 const becomes = async (what: string, holds: () => boolean) =>
   await until(
     () => (holds() ? true : undefined),
-    () => `this is to happen: ${what}`,
+    () => `timed out waiting until ${what}`,
     PATIENCE_MS,
   )
 
-test('2.22: the script that leads a peer astray: its sessions close and return, and the client is served', async () => {
+test("2.22: the failover script's misconfigured peer loses and regains its sessions while the client stays served", async () => {
   const [first, ...others] = routers
   assert(first)
   await goByRouters(scene, routers)
@@ -243,12 +246,12 @@ test('2.22: the script that leads a peer astray: its sessions close and return, 
   mkdirSync(directory)
   const sleep = makeSleep(directory)
   const running = runScript(scene, guide('2.22-failover.sh'), directory)
-  await becomes('the script leads router-1 astray', () => sleep.begun(1))
+  await becomes('the script misconfigures router-1', () => sleep.begun(1))
   await hasRoutes(first, 0)
   const asked = sleep.asked()
-  await becomes('the script asks by the other way', () => sleep.asked() >= asked + 2)
+  await becomes('the script sends requests through the fallback route', () => sleep.asked() >= asked + 2)
   sleep.end(1)
-  await becomes('the script leads it back', () => sleep.begun(2))
+  await becomes('the script restores router-1', () => sleep.begun(2))
   await hasRoutes(first, scene.nodes.length)
   sleep.end(2)
   const { status, stdout } = await running

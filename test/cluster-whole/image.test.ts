@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The images as a registry would be given them, and their programs with nothing around them but the image. */
+/** Tests the container image archives, and runs their executables in a chroot that contains only the image. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -37,7 +37,7 @@ function open(name: string): Image {
   return { folder, config, tags: manifest.RepoTags, layers: manifest.Layers }
 }
 
-/** Runs a program of the image in it, as an ordinary user. */
+/** Runs a command in a chroot of the image as an unprivileged user. */
 function start(image: Image, ...command: readonly string[]): { status: number | null; stdout: string; stderr: string } {
   const inside = ['--userspec=65534:65534', join(image.folder, 'root'), ...command]
   const { status, stdout, stderr } = spawnSync('chroot', inside, { encoding: 'utf8', env: { PATH: SEARCH_PATH } })
@@ -59,7 +59,7 @@ before(() => {
   debug = open('speaker-debug')
 })
 
-test('two names for one build, which differ in what they start and as whom', () => {
+test('the controller and speaker images share their layers and differ in entrypoint and user', () => {
   assert.deepEqual(controller.tags, [`localhost/metallb-ts/controller:v${version}`])
   assert.deepEqual(speaker.tags, [`localhost/metallb-ts/speaker:v${version}`])
   assert.deepEqual([controller.config.Entrypoint, controller.config.User], [['/controller'], '65534:65534'])
@@ -67,14 +67,14 @@ test('two names for one build, which differ in what they start and as whom', () 
   assert.deepEqual(controller.layers, speaker.layers)
 })
 
-test('each name starts its program, and needs nothing but the image', () => {
+test('each entrypoint runs with only the files in its image', () => {
   assert.deepEqual(start(controller, '/metallb', '--version'), { status: 0, stdout: `${version}\n`, stderr: '' })
   assert.match(start(controller, '/controller', '--help').stdout, /^Usage: metallb controller /)
   assert.match(start(speaker, '/speaker', '--help').stdout, /^Usage: metallb speaker /)
   assert.match(start(speaker, 'metallb', 'peers', '--help').stdout, /^Usage: metallb peers /)
 })
 
-test('the image with NET_ADMIN has at most 5 MB, and no other program than connections', () => {
+test("the connection forwarding image is at most 5 MB and contains only the agent's executable", () => {
   const image = open('connections')
   assert.ok(statSync(join(IMAGES, 'connections.tar')).size <= 5e6)
   assert.deepEqual(image.config.Entrypoint, ['/connections'])
@@ -83,7 +83,7 @@ test('the image with NET_ADMIN has at most 5 MB, and no other program than conne
   assert.equal(execFileSync('find', find, { encoding: 'utf8' }), 'connections')
 })
 
-test('both have what scripts call vtysh', () => {
+test('the controller and speaker images contain the vtysh shim', () => {
   for (const image of [controller, speaker]) {
     const { status, stderr } = start(image, 'vtysh', '-c', 'show running-config')
     assert.equal(status, 1)
@@ -91,11 +91,11 @@ test('both have what scripts call vtysh', () => {
   }
 })
 
-test('the exit status is that of the program', () => {
+test("the image's launcher passes on the command's exit status", () => {
   assert.equal(start(speaker, '/speaker', '--lb-clas=x').status, 2)
 })
 
-test('there is no shell in it, and no file that others may write', () => {
+test('the image contains no shell and no file that the group or other users can write', () => {
   const root = join(controller.folder, 'root')
   assert.deepEqual(readdirSync(root).toSorted(), [
     'controller',
@@ -121,7 +121,7 @@ test('there is no shell in it, and no file that others may write', () => {
   assert.equal(execFileSync('find', [root, '-perm', '/022', '!', '-type', 'l'], { encoding: 'utf8' }), '')
 })
 
-test('-debug is the same image with programs to look around, which work with the rights of a speaker', () => {
+test("the -debug image adds network tools that work with a speaker's capabilities", () => {
   assert.deepEqual(debug.tags, [`localhost/metallb-ts/speaker:v${version}-debug`])
   assert.deepEqual(debug.layers.slice(0, speaker.layers.length), speaker.layers)
   const rights = ['--bounding-set', '-all,+net_raw,+sys_chroot', '--inh-caps', '-all,+net_raw,+sys_chroot']
@@ -136,7 +136,7 @@ test('-debug is the same image with programs to look around, which work with the
   assert.match(look('exec tcpdump -i lo').stderr, /listening on lo/)
 })
 
-test("everybody's licence is in it", () => {
+test('the image contains the license of every component', () => {
   const licences = join(controller.folder, 'root/usr/share/doc/metallb')
   const expected = ['metallb-ts', 'node', 'libc6', 'libgcc-s1', 'libstdc++6', ...Object.keys(dependencies)]
   assert.deepEqual(readdirSync(licences).toSorted(), expected.toSorted())
@@ -144,7 +144,7 @@ test("everybody's licence is in it", () => {
     assert.match(readFileSync(join(licences, name), 'utf8'), /licen[cs]e|permission to use/i, name)
 })
 
-test('the same files make the same image, to the byte', () => {
+test('the image build is reproducible byte for byte', () => {
   const first = [digest('controller'), digest('speaker')]
   execFileSync(process.execPath, [join(ROOT, 'tools/image.ts')], { stdio: 'pipe' })
   assert.deepEqual([digest('controller'), digest('speaker')], first)

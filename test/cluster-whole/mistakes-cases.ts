@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Plays the tables of mistakes on one cluster. mistakes.long.test.ts runs this file in a sandbox. */
+/** Runs the tables of common operator mistakes on one cluster. mistakes.long.test.ts runs this file in a sandbox. */
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { type Mistake, STATUS } from './mistakes.ts'
@@ -8,7 +8,7 @@ import { IN_OBJECTS } from './mistakes-in-objects.ts'
 import { ON_MACHINES } from './mistakes-on-machines.ts'
 
 const ROUNDS = { ...IN_OBJECTS, ...ON_MACHINES }
-/** From the mistake to the command that names it. */
+/** Time limit from making a mistake to the command that diagnoses it. */
 const NAMED_MS = 15_000
 
 let desk: Desk
@@ -16,7 +16,7 @@ before(async () => {
   desk = await Desk.open()
 })
 
-test('there are thirty mistakes or more', () => {
+test('the tables contain at least 30 operator mistakes', () => {
   assert.ok(Object.values(ROUNDS).flat().length >= 30)
 })
 
@@ -40,9 +40,9 @@ async function play({ name, make, by, says, lasts = by === STATUS ? says : undef
   if (by === undefined) assert.match(String(answer), says)
   const tookMs = by === undefined ? 0 : Math.max(0, (await desk.until(by, says)).typedMs - madeMs)
   process.stdout.write(`named after ${(tookMs / 1000).toFixed(1)} s: ${name}\n`)
-  // Other mistakes are there, too, so an exit status alone would prove nothing.
+  // Other mistakes are present at the same time, so the exit status alone would prove nothing.
   if (lasts) await Promise.all([STATUS, 'kubectl metallb doctor'].map((line) => desk.until(line, lasts)))
   if (lasts && service) await desk.until(`kubectl metallb explain svc ${service}`, lasts)
   await afterwards?.(desk)
-  assert.ok(tookMs <= NAMED_MS, `named only after ${Math.round(tookMs)} ms`)
+  assert.ok(tookMs <= NAMED_MS, `diagnosed only after ${Math.round(tookMs)} ms`)
 }

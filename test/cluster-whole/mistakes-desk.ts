@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The desk of an administrator who makes mistakes: a whole cluster with a web server, and a shell. */
+/** Test fixture for operator mistakes: an e2e cluster with a web server, and an administrator's shell. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
@@ -16,11 +16,13 @@ import { helmProgram } from '../../tools/chart.ts'
 import { routerHost } from './router-hosts.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-/** Between two looks of somebody who waits. */
+/** Interval between two runs of a polled command. */
 const PAUSE_MS = 500
 const PATIENCE_MS = 40_000
 
-/** `text` has stdout and stderr in one line. `typedMs` is on the monotonic clock. */
+/**
+ * Result of a shell command. `text` is stderr and stdout joined into one line. `startedMs` is on the monotonic clock.
+ */
 export type Typed = Readonly<{ text: string; status: number | null; typedMs: number }>
 
 export class Desk {
@@ -35,12 +37,12 @@ export class Desk {
     this.#env = { ...process.env, PATH: path.join(':'), KUBECONFIG: kubeconfig }
   }
 
-  /** Resolves when all Pods are ready. There is no pool yet. */
+  /** Creates the cluster and resolves when all Pods are ready. No pool exists yet. */
   static async open(): Promise<Desk> {
     const directory = sandboxDirectory()
-    assert(directory, 'this is run by mistakes.long.test.ts, in a sandbox')
+    assert(directory, 'this file must be run by mistakes.long.test.ts, in a sandbox')
     await settleIn()
-    process.channel?.unref() // the launcher may wait for us, not we for it
+    process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
     const cluster = await buildWholeCluster(directory, (line) => process.stdout.write(`${line}\n`))
     const scene = { ...cluster, visitor: new Visitor(cluster.client) }
     await install(scene)
@@ -51,7 +53,7 @@ export class Desk {
     return new Desk(scene)
   }
 
-  /** Runs a line of a shell in the checkout, whatever its exit status. */
+  /** Runs a shell command in the checkout and resolves regardless of its exit status. */
   type(line: string, input = ''): Promise<Typed> {
     const typedMs = performance.now()
     return new Promise((resolve) => {
@@ -62,26 +64,28 @@ export class Desk {
     })
   }
 
-  /** The same for a line that has to succeed. Returns what it prints. */
+  /** Runs a shell command, asserts that it succeeds, and returns its output. */
   async must(line: string): Promise<string> {
     const { text, status } = await this.type(line)
     assert.equal(status, 0, `${line}: ${text}`)
     return text
   }
 
-  /** What `kubectl apply` says about these objects. */
+  /** Runs `kubectl apply` on the objects and returns its output. */
   async apply(...items: readonly object[]): Promise<string> {
     return (await this.type('kubectl apply -f -', JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))).text
   }
 
-  /** Repeats a line until it prints this. Those who wait for the same line share its runs. */
+  /**
+   * Polls a shell command until its output matches. Concurrent callers that wait for the same command share its runs.
+   */
   async until(line: string, expected: RegExp): Promise<Typed> {
     const endMs = performance.now() + PATIENCE_MS
     for (;;) {
       const look = this.#looks.get(line) ?? this.#look(line)
       const typed = await look
       if (expected.test(typed.text)) return typed
-      assert.ok(performance.now() < endMs, `${line} does not print ${expected}, but: ${typed.text}`)
+      assert.ok(performance.now() < endMs, `the output of ${line} does not match ${expected}: ${typed.text}`)
     }
   }
 
@@ -93,7 +97,7 @@ export class Desk {
     return look
   }
 
-  /** The addresses of these Services, once all have one. */
+  /** Waits until all named Services have an address, and returns the addresses. */
   async addresses(...names: readonly string[]): Promise<readonly string[]> {
     const line = `kubectl get services -A -o jsonpath='{range .items[*]}{.metadata.name}={.status.loadBalancer.ingress[0].ip} {end}'`
     const { text } = await this.until(line, new RegExp(`^${names.map((name) => `(?=.* ${name}=\\d)`).join('')}`))
@@ -106,7 +110,7 @@ export class Desk {
     return node
   }
 
-  /** Starts BIRD at 192.168.1.`number`, in AS 64501. It expects all nodes in the AS `remoteAs`. */
+  /** Starts BIRD at 192.168.1.`number` in AS 64501. It expects all nodes to be in the AS `remoteAs`. */
   async startRouter(number: number, remoteAs: number): Promise<Bird> {
     const address = `192.168.1.${number}`
     const [host] = await addHosts([routerHost(address, number - 1)])

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Mistakes on nodes, routers and in the installation, and what the administrator is told. The last ones leave a ruin. */
+/**
+ * Operator mistakes on nodes, on routers and in the installation, with the diagnostics that each must produce. The last
+ * ones leave the cluster unusable.
+ */
 import assert from 'node:assert/strict'
 import { leader, ready } from '../../lab/whole-cluster/scene.ts'
 import {
@@ -26,23 +29,23 @@ async function speakerRuns(desk: Desk, node: string): Promise<void> {
   await desk.until(`${OURS} get pod -l component=speaker --field-selector spec.nodeName=${node}`, / 1\/1 Running/)
 }
 
-/** A firewall on a host, with one rule for a hook of nftables. */
+/** Builds an nftables table with one drop rule on the given hook. */
 const wall = (hook: string, rule: string) =>
   `table ip wall { chain c { type filter hook ${hook} priority 0; ${rule} drop; }; }`
 
-/** Two nodes, and a third one on which the leading controller does not run. */
+/** Returns two nodes, followed by a third that does not run the leading controller. */
 async function endsAndRelay(desk: Desk): Promise<readonly string[]> {
   const home = await desk.must(`${OURS} get pod ${await leader(desk.scene)} -o 'jsonpath={.spec.nodeName}'`)
   return home.includes('node-3') ? ['node-1', 'node-3', 'node-2'] : ['node-1', 'node-2', 'node-3']
 }
 
-/** What an earlier step of a mistake leaves for a later one. */
+/** State that one step of a mistake saves for a later step. */
 const kept: { key: string; churn?: NodeJS.Timeout } = { key: '' }
 
 export const ON_MACHINES: Rounds = {
-  'the network': [
+  'network mistakes': [
     {
-      name: 'an interface that no node has, while other objects change all the time',
+      name: 'status reports an interface that no node has, while other objects change constantly',
       async make(desk) {
         const { client } = desk.scene.server
         const change = () =>
@@ -66,7 +69,7 @@ export const ON_MACHINES: Rounds = {
       },
     },
     {
-      name: 'three of six BGP sessions are down',
+      name: 'status reports that three of six BGP sessions are down',
       async make(desk) {
         await Promise.all([desk.startRouter(1, 64500), desk.startRouter(2, 64999)])
         await desk.apply(peer('good', 1), peer('other', 2))
@@ -81,7 +84,7 @@ export const ON_MACHINES: Rounds = {
       mend: remove('', 'bgppeer/good bgppeer/other'),
     },
     {
-      name: 'the pool overlaps the range of DHCP, and the other machine is silent',
+      name: 'kubectl describe reports an address conflict with an idle host in an overlapping DHCP range',
       async make(desk) {
         for (const last of [80, 81])
           await desk.scene.client.run(['ip', 'address', 'add', `192.168.1.${last}/32`, 'dev', 'lo'])
@@ -99,17 +102,17 @@ export const ON_MACHINES: Rounds = {
       mend: remove('first next', 'l2advertisement/dhcp ipaddresspool/dhcp'),
     },
   ],
-  'labels and policies': [
+  'mistakes in labels and policies': [
     {
-      name: 'all nodes have the label that excludes them',
+      name: 'status reports that all nodes have the exclude label',
       make: (desk) => desk.must(`kubectl label nodes --all ${EXCLUDE}=`),
       by: STATUS,
       says: /exclude-from-external-load-balancers-/,
       mend: (desk) => desk.must(`kubectl label nodes --all ${EXCLUDE}-`),
     },
     {
-      // The network of this cluster knows no NetworkPolicy, so the rule is the one that a network plugin would write.
-      name: 'a NetworkPolicy shuts out the webhooks',
+      // This cluster does not enforce NetworkPolicies, so the test adds the rule that a network plugin would write.
+      name: 'status reports a NetworkPolicy that blocks the webhooks',
       make: ({ scene }) =>
         Promise.all(scene.nodes.map(({ host }) => host.run(['nft', '-f', '-'], wall('forward', 'tcp dport 9443')))),
       by: STATUS,
@@ -117,9 +120,9 @@ export const ON_MACHINES: Rounds = {
       mend: ({ scene }) => Promise.all(scene.nodes.map(({ host }) => host.run(['nft', 'delete table ip wall']))),
     },
   ],
-  'a router and an image': [
+  'mistakes with a router and an image': [
     {
-      name: 'a firewall drops TCP 179',
+      name: 'status reports a firewall that drops TCP port 179',
       async make(desk) {
         const { host } = await desk.startRouter(3, 64500)
         await host.run(['nft', '-f', '-'], wall('input', 'tcp dport 179'))
@@ -130,7 +133,7 @@ export const ON_MACHINES: Rounds = {
       mend: remove('', 'bgppeer/walled'),
     },
     {
-      name: 'the image of the speaker is missing on one node',
+      name: 'status reports that the speaker image is missing on one node',
       async make(desk) {
         const images = (await desk.node('node-3').ctr('images', 'list', '--quiet')).split('\n')
         const speaker = images.find((image) => image.includes('speaker')) ?? ''
@@ -146,9 +149,9 @@ export const ON_MACHINES: Rounds = {
       },
     },
   ],
-  'a key': [
+  'mistakes with the memberlist key': [
     {
-      name: 'the key of the ring is changed node by node',
+      name: 'status reports a memberlist key that was changed on only one node',
       async make(desk) {
         kept.key = (await desk.must(`${OURS} get secret memberlist -o 'jsonpath={.data.secretkey}'`)).trim()
         await desk.must(`${OURS} patch secret memberlist -p '{"stringData": {"secretkey": "another key of the ring"}}'`)
@@ -157,7 +160,7 @@ export const ON_MACHINES: Rounds = {
       },
       by: STATUS,
       says: /another ring, with another key. restart the speakers that have the former key/,
-      // The new speaker leaves the addresses to the others for ten seconds.
+      // The new speaker defers to the other speakers for ten seconds.
       afterwards: (desk) =>
         desk.until('kubectl metallb explain svc web', /answers, too: its speaker is in another ring/),
       async mend(desk) {
@@ -167,9 +170,9 @@ export const ON_MACHINES: Rounds = {
       },
     },
   ],
-  'no controller': [
+  'mistakes with the controller': [
     {
-      name: 'no controller runs',
+      name: 'status and doctor report that no controller is running',
       make: (desk) => desk.must(`${OURS} scale deployment controller --replicas 0`),
       by: `${STATUS}; kubectl metallb doctor`,
       says: /(no controller leads in namespace metallb-system\. See kubectl get pods.*){2}/,
@@ -182,7 +185,7 @@ export const ON_MACHINES: Rounds = {
   ],
   'a firewall between two nodes': [
     {
-      name: 'port 7946 is closed between two nodes, and the third one relays',
+      name: 'status reports that port 7946 is blocked between two nodes while a third relays',
       async make(desk) {
         const [one = '', other = ''] = await endsAndRelay(desk)
         for (const [here, there] of [
@@ -197,9 +200,9 @@ export const ON_MACHINES: Rounds = {
       says: /node-1 and node-\d reach each other only through node-\d: open port 7946/,
     },
   ],
-  'a node dies': [
+  'a node failure': [
     {
-      name: 'the same, and then the third node dies',
+      name: 'status reports the blocked port 7946 after the relaying node dies',
       make: async (desk) => await desk.node((await endsAndRelay(desk))[2] ?? '').powerOff(),
       by: STATUS,
       says: /node-1 and node-\d reach each other only by the watch.*open port 7946/,
@@ -209,9 +212,9 @@ export const ON_MACHINES: Rounds = {
       },
     },
   ],
-  'the end': [
+  'deletion of the installation': [
     {
-      name: 'the namespace is deleted',
+      name: 'status and doctor report that the namespace is deleted',
       make: (desk) => desk.must('kubectl delete namespace metallb-system --wait=false'),
       by: `${STATUS}; kubectl metallb doctor`,
       says: /(namespace metallb-system is deleted.*Install .*){2}/,

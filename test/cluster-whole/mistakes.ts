@@ -1,26 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the tables of mistakes are made of. */
+/** Types and object builders for the tables of operator mistakes. */
 import { metallb } from '../../lab/cluster/objects.ts'
 import type { Desk } from './mistakes-desk.ts'
 
 export type Mistake = Readonly<{
   name: string
-  /** Returns what the last command printed. */
+  /** Makes the mistake and returns the output of the last command. */
   make: (desk: Desk) => Promise<unknown>
-  /** The command that names it; without one, the command that made it does. */
+  /** The command that diagnoses the mistake. By default, the command that made the mistake reports it. */
   by?: string
-  /** The cause, and what mends it. */
+  /** Pattern for the reported cause and its remediation. */
   says: RegExp
-  /** What `status`, `doctor` and `explain` all say while it lasts. If `status` names the mistake, the default is `says`. */
+  /**
+   * Pattern that `status`, `doctor` and `explain` must all print while the mistake persists. It defaults to
+   * `expectedOutput` if `status` diagnoses the mistake.
+   */
   lasts?: RegExp
-  /** The Service that `explain` is asked about. */
+  /** The Service to run `explain` on. */
   service?: string
-  /** Checks what else has to be true. */
+  /** Runs additional assertions. */
   afterwards?: (desk: Desk) => Promise<unknown>
   mend?: (desk: Desk) => Promise<unknown>
 }>
 
-/** By name, in the order in which they are played. The mistakes of one round are made side by side. */
+/** Operator mistakes grouped into named rounds, in execution order. The mistakes of one round run concurrently. */
 export type Rounds = Readonly<Record<string, readonly Mistake[]>>
 
 export const STATUS = 'kubectl metallb status'
@@ -44,7 +47,7 @@ export const peer = (name: string, number: number, spec = {}) => {
   )
 }
 
-/** In front of the web servers, which listen on port 8080. */
+/** Builds a LoadBalancer Service for the web server Pods, which listen on port 8080. */
 export function service(name: string, annotations = {}, spec = {}, metadata = {}): object {
   return {
     apiVersion: 'v1',
@@ -60,7 +63,7 @@ export function pod(name: string, image: string, spec = {}): object {
   return { apiVersion: 'v1', kind: 'Pod', metadata, spec: { containers, dnsPolicy: 'Default', ...spec } }
 }
 
-/** Applies a pool with its advertisement, and Services `NAME-1`… in it. Returns their addresses. */
+/** Applies a pool, its L2Advertisement, and `count` Services named `NAME-1`… that use it. Returns their addresses. */
 export async function serve(desk: Desk, name: string, range: string, count = 1): Promise<readonly string[]> {
   const names = Array.from({ length: count }, (_, at) => `${name}-${at + 1}`)
   await desk.apply(pool(name, range), layer2(name), ...names.map((one) => service(one, { [POOL]: name })))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** MetalLB's release as the stand-in chart leaves it (old-release/), and what its Pods need. */
+/**
+ * Provides the stub chart that imitates an upstream MetalLB release (old-release/), and the FRR image that its Pods
+ * need.
+ */
 import { copyFileSync, globSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { run } from '../../lab/command.ts'
@@ -7,12 +10,12 @@ import { packImage } from '../../lab/whole-cluster/images.ts'
 
 export const OLD_CHART = join(import.meta.dirname, 'old-release')
 
-/** Builds an image of Debian's bgpd, vtysh and a shell. Resolves to its archive. */
+/** Builds a container image with Debian's bgpd, vtysh and a shell, and returns the path of its archive. */
 export async function frrImage(directory: string): Promise<string> {
   const root = join(directory, 'image-frr')
   const programs = ['/bin/sh', '/bin/cat', '/bin/sleep', '/usr/bin/vtysh', '/usr/lib/frr/bgpd']
   const libraries = (await run(['ldd', ...programs])).matchAll(/(\/\S+) \(0x/g).map(([, path = '']) => path)
-  const [permit = ''] = globSync('/lib/*/security/pam_permit.so') // Debian's vtysh asks PAM
+  const [permit = ''] = globSync('/lib/*/security/pam_permit.so') // Debian's vtysh requires PAM.
   for (const path of new Set([...programs, ...libraries, permit])) {
     const place = join(root, path)
     mkdirSync(dirname(place), { recursive: true })

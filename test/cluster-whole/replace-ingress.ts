@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Types the commands of docs/guides/replace-ingress-nginx.md, while a client connects 100 times a second through kube-proxy. */
+/**
+ * Runs the commands of docs/guides/replace-ingress-nginx.md while a client opens 100 connections per second through
+ * kube-proxy.
+ */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,15 +14,15 @@ import { Requests } from './requests.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const GUIDE = readFileSync(join(ROOT, 'docs/guides/replace-ingress-nginx.md'), 'utf8')
-/** The pause of kube-proxy between two updates, and one second. */
+/** Longest acceptable outage: kube-proxy's minimum sync period plus one second. */
 const MOST_OUTAGE_MS = 2000
-/** Another test has the address of the guide. */
+/** Replaces the guide's address, which another test uses. */
 const ADDRESS = '192.168.1.245'
 
 const blocks = (language: string) =>
   Array.from(GUIDE.matchAll(new RegExp(`^\`{3}${language}\n([^]*?)^\`{3}`, 'gm')), ([, text = '']) => text)
 
-/** A Service and one Pod, which says its name. */
+/** Deploys a Service with one Pod that responds with its name. */
 async function serve(scene: Scene, namespace: string, name: string): Promise<void> {
   const web = readFileSync(join(ROOT, 'lab/whole-cluster/manifests/web.yaml'), 'utf8')
   const own = web
@@ -32,12 +35,15 @@ async function serve(scene: Scene, namespace: string, name: string): Promise<voi
   )
 }
 
-/** The whole guide, on a cluster with the first pool. It removes its Services and reservations again. */
+/**
+ * Runs the whole guide to replacing ingress-nginx on a cluster that has the first pool, and then removes its Services
+ * and reservations.
+ */
 export async function replaceIngress(scene: Scene): Promise<void> {
   const answerOf = async (address: string, pod: string) => {
     const ask = async () =>
       JSON.stringify(await scene.client.fetch(`http://${address}/`, 1000)).includes(pod) || undefined
-    await until(ask, () => `${pod} is to answer at ${address}`, PATIENCE_MS)
+    await until(ask, () => `expected ${pod} to respond at ${address}`, PATIENCE_MS)
   }
   const type = async (commands = '') => {
     const script = `set -e\ncd ${scene.directory}\n${commands.replaceAll('192.168.1.240', ADDRESS)}`
@@ -56,7 +62,7 @@ export async function replaceIngress(scene: Scene): Promise<void> {
   assert.deepEqual(others, [])
   assert.match(await type(look), new RegExp(`it has ${ADDRESS} `))
   assert.match(await type(attempt?.replace('192.168.1.241', await addressOfGateway())), /gateway-/)
-  // The old Service asks for the address and will wait, so simulate ends with 1.
+  // The old Service requests the address and will stay pending, so simulate exits with status 1.
   const previewed = await type(`${preview?.trimEnd()} || [ $? = 1 ]`)
   process.stdout.write(previewed)
   assert.match(previewed, new RegExp(`edge/gateway .*${ADDRESS}`))

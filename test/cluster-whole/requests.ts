@@ -1,22 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A client that asks for a page at a steady rate, each time on a new connection, and never waits for an answer. */
+/**
+ * Open-loop HTTP load generator. It sends requests at a constant rate, each on a new connection, without waiting for
+ * responses.
+ */
 import type { Host } from '../../lab/host.ts'
 import { until } from '../../lab/wait.ts'
 
 const INTERVAL_MS = 10
-/** How long the client waits for an answer on one connection. */
+/** Response timeout for one connection. */
 const TRY_MS = 3000
-/** A busy machine hears of a changed way, or of an answer, so much later. */
+/** Allowance for how late a busy machine observes a path change or a response. */
 const NOTICED_MS = 500
 
-/** From when to when, in the time of performance.now(), a connection was open that brought no answer. */
+/** A connection that got no response, with its start and end times from performance.now(). */
 export type Cut = Readonly<{ fromMs: number; toMs: number; reason: string }>
 
 /**
- * When packets for an address begin to take another way, the connections that are open at that moment reach a node that
- * does not know them. It resets them. If it remembers an older connection with the same ports, the kernel drops the
- * packets instead, and the client hears nothing. This happens with every load balancer whose nodes do not share their
- * connections. So the client asks once more, as browsers do, and a request is lost if that brings no answer either.
+ * Sends HTTP requests at a constant rate and records outages and lost requests. When the path to an address changes,
+ * open connections reach a node that does not know them and resets them. If the node has an older conntrack entry with
+ * the same ports, the kernel drops the packets instead. This happens with every load balancer whose nodes do not share
+ * connection state. The client therefore retries once, as browsers do, and a request is lost only if the retry fails
+ * too.
  */
 export class Requests {
   readonly #client: Host
@@ -25,9 +29,9 @@ export class Requests {
   #underWay = 0
   #answered = 0
   #lastMs = performance.now()
-  /** The longest time in which no connection was answered. */
+  /** Longest interval in which no connection got a response. */
   #outageMs = 0
-  /** First connections without an answer. */
+  /** First attempts that got no response. */
   readonly cuts: Cut[] = []
   readonly lost: string[] = []
 
@@ -37,12 +41,12 @@ export class Requests {
     this.#timer = setInterval(() => void this.#ask(), intervalMs)
   }
 
-  /** Resolves when the last answer is there. */
+  /** Stops sending and resolves when all pending requests have finished. */
   async stop(): Promise<void> {
     clearInterval(this.#timer)
     await until(
       () => (this.#underWay === 0 ? true : undefined),
-      () => `${this.#underWay} requests have no end`,
+      () => `${this.#underWay} requests did not finish`,
       3 * TRY_MS,
     )
   }
@@ -51,7 +55,7 @@ export class Requests {
     return Math.max(this.#outageMs, performance.now() - this.#lastMs)
   }
 
-  /** The cuts during which packets did not begin to take another way, at any of these moments. */
+  /** Returns the failed connections that do not coincide with any of the given path changes. */
   cutsBesides(momentsMs: readonly number[]): readonly Cut[] {
     const isDuring = (cut: Cut) => (atMs: number) => cut.fromMs - NOTICED_MS < atMs && atMs < cut.toMs + NOTICED_MS
     return this.cuts.filter((cut) => !momentsMs.some(isDuring(cut)))
@@ -59,7 +63,7 @@ export class Requests {
 
   describe(): string {
     const answered = `${this.#answered} answered, ${this.cuts.length} of them on a second connection`
-    return `${answered}, never none for more than ${this.#outageMs.toFixed(0)} ms, ${this.lost.length} lost`
+    return `${answered}, longest outage ${this.#outageMs.toFixed(0)} ms, ${this.lost.length} lost`
   }
 
   async #ask(): Promise<void> {

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `node rolling-update-client.ts PORT_OFFSET IP...` opens 50 connections a second to lab/whole-cluster/echo.c at each address.
- * Most of them send one request. Every tenth stays open for 10 s, or until its Pod says goodbye, and sends five requests a
- * second. When stdin ends, the client waits for the open connections, and prints a ConnectionCounts for each address as JSON.
+ * `node rolling-update-client.ts PORT_OFFSET IP...` opens 50 connections per second to lab/whole-cluster/echo.c at each
+ * address. Most of them send one request. Every tenth stays open for 10 s, or until its Pod closes it gracefully, and
+ * sends five requests per second. When stdin ends, the client waits for the open connections, and prints a
+ * ConnectionCounts for each address as JSON.
  *
- * A source port is reused only after ten minutes, because it could match an old conntrack entry (docs/guides/connections.md).
- * PORT_OFFSET is the number of ports that earlier runs have used.
+ * A source port is reused only after ten minutes, because it could match an old conntrack entry
+ * (docs/guides/connections.md). PORT_OFFSET is the number of ports that earlier runs have used.
  */
 import { connect } from 'node:net'
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Many rolling updates on a whole cluster, in each mode. Its argument: their number. Each test goes on from the last. */
+/**
+ * Runs many rolling updates on an e2e cluster, in each connection mode. The argument is the number of updates. Each
+ * test builds on the state that the previous one left.
+ */
 import assert from 'node:assert/strict'
 import { before, test } from 'node:test'
 import { type ConnectionScene, openConnectionScene, rollOut } from './connections-scene.ts'
@@ -21,8 +24,8 @@ test('without connection forwarding, rolling updates refuse no connection', asyn
   await assertRollingUpdates(t, scene, { updates: UPDATES, keepsConnections: false })
 })
 
-// This is the control: it shows that the value works, and that the tests above can fail.
-test("with MetalLB's rule, rolling updates refuse connections", async (t) => {
+// This is the control case: it shows that the chart value takes effect, and that the tests above can fail.
+test('with preferReadyEndpoints=false, as in MetalLB, rolling updates refuse connections', async (t) => {
   await rollOut(scene, 'speaker.preferReadyEndpoints=false')
   for (const { protocol, refused } of await measureRollingUpdates(t, scene, Math.min(UPDATES, 5))) {
     assert.ok(refused > 0, `${protocol}: no connection was refused`)

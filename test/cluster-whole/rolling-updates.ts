@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Rolling updates of a Deployment behind two Services with policy Local, one on Layer 2 and one with BGP, under load. */
+/**
+ * Runs rolling updates of a Deployment under load, behind two Services with policy Local: one on Layer 2 and one on
+ * BGP.
+ */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
@@ -59,13 +62,16 @@ spec: { type: LoadBalancer, externalTrafficPolicy: Local, selector: { app: rolli
 `
 }
 
-/** Each run takes other source ports than the last, whose conntrack entries may still exist. */
+/**
+ * Number of source ports used so far. Each run uses new ones, because conntrack entries of the previous run may still
+ * exist.
+ */
 let usedPorts = 0
 
 /** `keepsConnections`: connection forwarding is on, so no established connection may break. */
 type Expectation = Readonly<{ updates: number; keepsConnections: boolean }>
 
-/** Runs the updates, and asserts that no connection is refused. */
+/** Runs rolling updates under load, and asserts that no connection is refused. */
 export async function assertRollingUpdates(
   t: TestContext,
   scene: ConnectionScene,
@@ -83,7 +89,10 @@ export async function assertRollingUpdates(
   }
 }
 
-/** Creates the Deployment and its Services, updates it so many times, and deletes them. Reports and returns the counts. */
+/**
+ * Creates the Deployment and its Services, runs `updates` rolling updates under load, and deletes them. Logs and
+ * returns the connection counts.
+ */
 export async function measureRollingUpdates(t: TestContext, scene: ConnectionScene, updates: number) {
   await applyText(scene, [DEPLOYMENT, ...PROTOCOLS.map(({ pool }) => formatService(pool))].join('---'))
   await waitForRollout(scene)
@@ -118,7 +127,7 @@ async function waitForRollout(scene: ConnectionScene): Promise<void> {
     const { items } = await scene.server.client.list('/api/v1/namespaces/default/pods')
     return items.filter(({ metadata }) => metadata.name.startsWith('rolling-')).length === REPLICAS || undefined
   }
-  await until(hasOnlyNewPods, () => 'the old Pods of the Deployment rolling do not end', UPDATE_TIMEOUT_MS)
+  await until(hasOnlyNewPods, () => 'the old Pods of the Deployment "rolling" did not terminate', UPDATE_TIMEOUT_MS)
 }
 
 /** Waits until 20 connections in a row succeed at each address, so that every announcing node has its kube-proxy rules. */

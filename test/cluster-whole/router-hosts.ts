@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Hosts that forward what others send them, over all equal paths. */
+/** Defines router hosts that forward traffic over all equal-cost paths (ECMP). */
 import type { HostPlan } from '../../lab/host.ts'
 
-/** What BIRD is told besides its neighbours: the kernel takes the routes that it has learnt. */
+/** Additional BIRD configuration that installs the learned routes in the kernel as ECMP routes. */
 export const BIRD_EXTRA = ['protocol kernel { merge paths on limit 8; ipv4 { export all; import none; }; }']
 
-/** The host `router-N`, N being `index` + 1. */
+/** Returns the network settings of the host `router-N`, where N is `index` + 1. */
 export function routerHost(address: string, index: number): HostPlan {
   const settings = {
     ip_forward: 1,

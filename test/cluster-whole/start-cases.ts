@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A new user with a cluster types what docs/start.md says, and then docs/help.md. */
+/** Runs the commands of docs/start.md and then of docs/help.md, as a new user with a cluster would. */
 import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -19,41 +19,44 @@ const HELP = readFileSync(join(ROOT, 'docs/help.md'), 'utf8')
 const NGINX = 'docker.io/library/nginx:1.14.2'
 
 let cluster: WholeCluster
-/** In the user's PATH. */
+/** A directory in the user's PATH. */
 let bin = ''
 before(async () => {
   const directory = sandboxDirectory()
-  assert(directory, 'this is run by start.long.test.ts, in a sandbox')
+  assert(directory, 'this file must be run by start.long.test.ts, in a sandbox')
   await settleIn()
-  process.channel?.unref() // the launcher may wait for us, not we for it
+  process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
   bin = join(directory, 'user')
   mkdirSync(bin)
   const archives = [await nginxImage(directory, NGINX)]
   cluster = await buildWholeCluster(directory, (line) => process.stdout.write(`${line}\n`), { archives })
 })
 
-test('its commands lead to an address that answers', async () => {
+test('the commands of docs/start.md result in a reachable Service address', async () => {
   const page = readFileSync(join(ROOT, 'docs/start.md'), 'utf8')
   const [, section = ''] = /^## You have a cluster$([\s\S]*?)^## /m.exec(page) ?? []
   const [loop = ''] = /^for [^]*?^done$/m.exec(section) ?? []
   await copyImages(loop)
-  // The nodes have the images already, and this machine keeps its own /usr/local/bin.
+  // The nodes already have the images, and the test must not modify this machine's /usr/local/bin.
   const lines = commandsOf(section.replace(loop, '')).filter((line) => !line.startsWith('make '))
   const typed = lines.map((line) => line.replace(/^sudo (cp .*) \/usr\/local\/bin\/$/, `$1 ${bin}`))
   assert.match(typed.at(-1) ?? '', /^curl /)
   for (const line of typed) {
     process.stdout.write(`$ ${line}\n${line.startsWith('curl ') ? await visit(line) : await type(line)}`)
   }
-  assert.match(await until(status, () => 'the plugin does not say that all is fine', PATIENCE_MS), /1 announced/)
+  assert.match(
+    await until(status, () => 'kubectl metallb status does not report a healthy cluster', PATIENCE_MS),
+    /1 announced/,
+  )
 })
 
-test('the first command of docs/help.md needs no plugin', async () => {
+test('the first command of docs/help.md works without the kubectl plugin', async () => {
   rmSync(join(bin, 'kubectl-metallb'))
   const [first = ''] = commandsOf(HELP)
   assert.match(await type(first), /1 announced/)
 })
 
-test('after somebody has deleted the definitions, docs/help.md brings the pool back, and the address stays', async () => {
+test('docs/help.md restores the pool after the CRDs are deleted, and the Service keeps its address', async () => {
   const address = 'kubectl get service nginx-service -o jsonpath={.status.loadBalancer.ingress[0].ip}'
   const had = await type(address)
   const saving = commandsOf(HELP).find((line) => line.endsWith('> saved.json'))
@@ -66,10 +69,10 @@ test('after somebody has deleted the definitions, docs/help.md brings the pool b
   await visit(`curl http://${had}/`)
 })
 
-/** Undefined while something needs attention. */
+/** Returns the output of `kubectl metallb status`, or undefined while it reports a problem. */
 const status = () => type('kubectl metallb status').catch(() => undefined)
 
-/** The nodes have no sshd, so this `ssh` prints where it was sent and what it was given. */
+/** Runs the guide's image copy loop. The nodes have no sshd, so a stub `ssh` prints its destination and its input. */
 async function copyImages(loop: string): Promise<void> {
   const files = 'mkdir -p build/image; for name in controller speaker; do echo $name > build/image/$name.tar; done'
   const sent = await type(`cd ${bin}; ${files}; ssh() { echo "$1 $(cat)"; }\n${loop}`)
@@ -82,7 +85,7 @@ async function copyImages(loop: string): Promise<void> {
   )
 }
 
-/** Runs a line in the checkout, as a user whose kubectl knows the cluster. */
+/** Runs a shell command in the checkout, with kubectl configured for the cluster. */
 async function type(line: string): Promise<string> {
   const { kubectl, kubeconfig } = cluster.server
   const path = [bin, dirname(kubectl), dirname(helmProgram())].join(':')
@@ -90,8 +93,8 @@ async function type(line: string): Promise<string> {
   return await run([...env, 'sh', '-c', line])
 }
 
-/** Runs a line on the client until the Pods are there. */
+/** Runs a shell command on the client host, retrying until the Pods are ready. */
 async function visit(line: string): Promise<string> {
   const attempt = async () => await cluster.client.run(['sh', '-c', line]).catch(() => undefined)
-  return await until(attempt, () => `${line} gets no answer`, PATIENCE_MS)
+  return await until(attempt, () => `${line} got no response`, PATIENCE_MS)
 }

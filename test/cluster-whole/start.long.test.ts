@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** docs/start.md on nodes with kubelets. */
+/** Tests the quick start guide (docs/start.md) on an e2e cluster with kubelets. */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -7,7 +7,7 @@ import { removeCgroups } from '../../lab/whole-cluster/machine.ts'
 import { runScript } from '../lab/failover-sandbox.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-/** A sandbox has no way out, by which anything that is missing could come. */
+/** Builds all prerequisites first, because the sandbox has no network access. */
 before(() => {
   execFileSync('make', ['image'], { cwd: ROOT, stdio: 'pipe' })
   execFileSync('tools/build-kubernetes', ['node'], { cwd: ROOT, stdio: 'pipe' })
@@ -15,6 +15,6 @@ before(() => {
 })
 after(() => removeCgroups())
 
-test('the start page on a whole cluster (start-cases.ts, in a sandbox)', async () => {
+test('the quick start guide works on an e2e cluster (start-cases.ts, in a sandbox)', async () => {
   await runScript(['--test-force-exit', join(import.meta.dirname, 'start-cases.ts')])
 })

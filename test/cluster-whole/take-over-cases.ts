@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `helm upgrade` over a running release of MetalLB's chart, and the way back, while clients go on asking. Run by
- * take-over.long.test.ts, in a sandbox.
+ * Tests `helm upgrade` over a running release of MetalLB's chart, and the revert to MetalLB, under continuous client
+ * traffic. take-over.long.test.ts runs this file in a sandbox.
  */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
@@ -32,12 +32,12 @@ import {
 
 const ROOT = join(import.meta.dirname, '../..')
 const CHART = join(ROOT, 'deploy/helm/metallb')
-/** The releases of MetalLB between which ours runs, each time. */
+/** The upstream MetalLB versions to test. metallb-ts is installed after each of them. */
 const VERSIONS = (process.env['OLD_VERSIONS'] ?? '0.13.12 0.16.1').split(' ')
 const HELM = process.env['HELM'] ?? 'helm'
-/** Some connections break when a node or a route changes; all of them never do. */
+/** Longest acceptable outage. Some connections break when a node or a route changes, but never all of them. */
 const MOST_OUTAGE_MS = 2000
-/** Between requests that pass by all speakers. They show for how long the machine itself stood still. */
+/** Interval of the control requests, which bypass all speakers and measure stalls of the machine itself. */
 const CONTROL_MS = 50
 const SYSTEM = '/apis/apps/v1/namespaces/metallb-system'
 const KINDS = 'ipaddresspools,l2advertisements,bgpadvertisements,bgppeers'
@@ -56,7 +56,7 @@ before(async () => {
   await routed(scene, 3)
 })
 
-/** What an administrator would look at first. */
+/** Prints the Pods, Events and logs that an administrator would check first. */
 async function explain(): Promise<void> {
   for (const question of [
     'get pods,daemonsets -A -o wide',
@@ -73,7 +73,10 @@ afterEach(async (context) => {
 
 type Belongings = Readonly<{ objects: Record<string, unknown>; key: string; addresses: readonly string[] }>
 
-/** What must be there at the end: the custom resources with all their fields, the addresses, and the key of the ring. */
+/**
+ * Returns the state that a migration must preserve: the custom resources with all their fields, the Service addresses,
+ * and the memberlist key.
+ */
 async function belongings(): Promise<Belongings> {
   const system = ['-n', 'metallb-system', '-o', 'json', 'get']
   const { items }: { items: Manifest[] } = JSON.parse(await kubectl(scene, ...system, KINDS))
@@ -89,10 +92,13 @@ async function belongings(): Promise<Belongings> {
 
 async function rolledOut(): Promise<void> {
   const place = { path: `${SYSTEM}/daemonsets`, name: 'metallb-speaker' }
-  await seen(scene, place, isRolledOut, 'all speakers are of the new release')
+  await seen(scene, place, isRolledOut, 'all speakers run the new release')
 }
 
-/** Watches what clients and routers see while `work` is done. Resolves to the fewest nodes that a router could use. */
+/**
+ * Runs `work` under client traffic and asserts that no request is lost. Returns the lowest number of next hops that a
+ * router had.
+ */
 async function watched(context: TestContext, what: string, work: () => Promise<void>): Promise<number> {
   const prober = new Prober(scene.onlooker, [NEAR], 20_000)
   await prober.ready()
@@ -119,47 +125,56 @@ async function watched(context: TestContext, what: string, work: () => Promise<v
   context.diagnostic(
     `${what}: ${seconds} s; Layer 2: ${near.describe()}, while the address moved ${moves.length} times; ` +
       `BGP: ${far.describe()}, while routes changed ${changes.length} times, through at least ${fewest} of 3 nodes; ` +
-      `ARP questions went unanswered for ${silenceMs.toFixed(0)} ms`,
+      `ARP requests went unanswered for ${silenceMs.toFixed(0)} ms`,
   )
   assert.deepEqual([...near.lost, ...far.lost], [])
   const reroutes = changes.map(({ atMs }) => atMs)
-  assert.deepEqual([...near.cutsBesides(moves), ...far.cutsBesides(reroutes)], [], 'a connection broke by itself')
+  assert.deepEqual(
+    [...near.cutsBesides(moves), ...far.cutsBesides(reroutes)],
+    [],
+    'a connection broke without a path change',
+  )
   for (const outageMs of outagesMs) assert.ok(outageMs < MOST_OUTAGE_MS, `${outageMs} ms`)
   return fewest
 }
 
 for (const [at, old] of VERSIONS.entries()) {
-  test(`MetalLB ${old} is taken over by helm upgrade`, async (context) => {
+  test(`helm upgrade migrates from MetalLB ${old} without losing requests`, async (context) => {
     const ways = await watched(context, `from ${old}`, async () => {
       await helm(scene, HELM, 'upgrade', 'metallb', CHART, '--wait', '--timeout', '120s')
       await rolledOut()
-      await seen(scene, { path: `${SYSTEM}/daemonsets`, name: 'metallb-frr-k8s' }, (one) => !one, 'the old FRR is gone')
+      await seen(
+        scene,
+        { path: `${SYSTEM}/daemonsets`, name: 'metallb-frr-k8s' },
+        (one) => !one,
+        'the old FRR DaemonSet is deleted',
+      )
       await routed(scene, 3)
     })
-    assert.ok(ways >= 2, 'one node at a time is without its routes')
+    assert.ok(ways >= 2, 'at most one node at a time may be without routes')
     assert.partialDeepStrictEqual(await belongings(), owned)
   })
 
   const next = VERSIONS[at + 1]
   if (next === undefined) continue
-  test(`MetalLB ${next} takes over again`, async (context) => {
+  test(`reverting to MetalLB ${next} loses no requests`, async (context) => {
     let said = ''
     const ways = await watched(context, `back to ${next}`, async () => {
       said = await handBack(scene, HELM, next)
       await rolledOut()
       await routed(scene, 3)
     })
-    assert.ok(ways >= 2, 'one node at a time is without its routes')
+    assert.ok(ways >= 2, 'at most one node at a time may be without routes')
     assert.equal(said.match(/^node-\d: its FRR has sent routes to 2 of 2 routers$/gm)?.length, 3, said)
     assert.partialDeepStrictEqual(await belongings(), owned)
   })
 }
 
-test('the next upgrade removes what is left of the old FRR, and nothing removes definitions or objects', async () => {
+test('the next helm upgrade removes the leftover FRR objects, and no Helm command removes CRDs or custom resources', async () => {
   const names = async (kinds: string) => await kubectl(scene, '-n', 'metallb-system', 'get', kinds, '-o', 'name')
   const leftOvers = 'serviceaccounts,configmaps,secrets,services,roles,deployments,clusterroles'
   const definitions = await names('customresourcedefinitions')
-  // As long as the old FRR runs, it needs what it reads at its start.
+  // The old FRR needs its startup configuration for as long as it runs.
   const startup = await kubectl(
     scene,
     '-n',
@@ -172,7 +187,8 @@ test('the next upgrade removes what is left of the old FRR, and nothing removes 
   assert.equal(startup, VERSIONS.at(-1) === '0.16.1' ? 'bgpd=yes' : '')
   await helm(scene, HELM, 'upgrade', 'metallb', CHART)
   assert.doesNotMatch(await names(leftOvers), /frr-k8s/)
-  // Some versions of Helm cannot go back to a release with objects that a newer one keeps (docs/guides/switch-from-metallb.md).
+  // Some Helm versions cannot roll back to a release with objects that a newer release keeps
+  // (docs/guides/switch-from-metallb.md).
   await helm(scene, HELM, 'rollback', 'metallb', '1', '--force-conflicts')
   assert.partialDeepStrictEqual((await belongings()).addresses, owned.addresses)
   await helm(scene, HELM, 'upgrade', 'metallb', CHART)

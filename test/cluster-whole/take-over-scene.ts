@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A whole cluster with two routers, a release of MetalLB's, and clients that come by either way. */
+/**
+ * Test fixture for the migration from MetalLB: an e2e cluster with two routers, an upstream MetalLB release, and
+ * clients that connect over Layer 2 and BGP.
+ */
 import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -23,7 +26,7 @@ import { BIRD_EXTRA, routerHost } from './router-hosts.ts'
 import { Ways } from './ways.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-/** One address for each way. */
+/** The Service addresses, one for Layer 2 and one for BGP. */
 export const NEAR = '192.168.1.240'
 export const FAR = '198.51.100.1'
 const ROUTERS = ['192.168.1.1', '192.168.1.2']
@@ -33,17 +36,20 @@ const { version: OURS }: { version: string } = JSON.parse(readFileSync(join(ROOT
 export type TakeOverScene = Scene &
   Readonly<{
     routers: readonly Router[]
-    /** Of each router, to FAR. */
+    /** Monitors each router's route to the BGP Service address. */
     ways: readonly Ways[]
-    /** Asks for addresses all the time. The client's kernel would learn from the answers, which no client asks for. */
+    /**
+     * The host that sends continuous ARP probes. It is separate from the client, whose kernel would learn from replies
+     * that a real client never requests.
+     */
     onlooker: Host
   }>
 
 export async function openTakeOverScene(): Promise<TakeOverScene> {
   const directory = sandboxDirectory()
-  assert(directory, 'this is run by take-over.long.test.ts, in a sandbox')
+  assert(directory, 'this file must be run by take-over.long.test.ts, in a sandbox')
   await settleIn()
-  process.channel?.unref() // the launcher may wait for us, not we for it
+  process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
   const archives = [await frrImage(directory)]
   const cluster = await buildWholeCluster(directory, (line) => process.stdout.write(`${line}\n`), { archives })
   const routers = await openRouters(
@@ -63,10 +69,10 @@ export async function openTakeOverScene(): Promise<TakeOverScene> {
   return scene
 }
 
-/** One of each kind: they refuse a second session with a node in different ways. */
+/** Starts one FRR and one BIRD router, because they reject a second session from a node in different ways. */
 async function openRouters(directory: string, nodes: readonly string[]): Promise<Router[]> {
   const hosts = await addHosts(ROUTERS.map(routerHost))
-  await run(['mount', '-t', 'tmpfs', 'lab', '/var/tmp']) // FRR keeps there what a crash would need
+  await run(['mount', '-t', 'tmpfs', 'lab', '/var/tmp']) // FRR stores its crash logs there.
   const routers = hosts.map((host, index) => openRouter(host, { directory, isBird: index === 1 }))
   for (const router of routers) {
     const { address } = router.host.plan
@@ -79,12 +85,12 @@ async function openRouters(directory: string, nodes: readonly string[]): Promise
   return routers
 }
 
-/** Which of several next hops a packet takes follows from its ports, too, as in most routers. */
+/** Includes the ports in the ECMP hash, as most routers do. */
 const EACH_CONNECTION = 'net.ipv4.fib_multipath_hash_policy=1'
 const FRR_EXTRA = [' address-family ipv4 unicast', '  maximum-paths 8', ' exit-address-family']
 
 function openRouter(host: Host, { directory, isBird }: Readonly<{ directory: string; isBird: boolean }>): Router {
-  // FRR's daemons are users of their own, who may not enter the directory of the run.
+  // FRR's daemons run as separate users, which cannot access the test's directory.
   const place = { host, directory: isBird ? join(directory, host.name) : join('/run', host.name), name: host.name }
   mkdirSync(place.directory)
   return isBird ? new Bird(place) : new Frr(place, ['zebra'])
@@ -99,34 +105,37 @@ const ONLOOKER: HostPlan = {
   settings: {},
 }
 
-/** The nodes to which a router sends what is for the address. */
+/** Returns the number of next hops that a router has for the BGP Service address. */
 export async function nextHops({ host }: Router): Promise<number> {
   const text = await host.run(['ip', '-j', 'route', 'show', FAR])
   const routes: { gateway?: string; nexthops?: unknown[] }[] = JSON.parse(text)
   return routes.reduce((sum, { gateway, nexthops }) => sum + (nexthops?.length ?? (gateway === undefined ? 0 : 1)), 0)
 }
 
-/** Resolves when each router reaches the address through so many nodes. */
+/** Waits until every router has `count` next hops for the BGP Service address. */
 export async function routed({ routers }: TakeOverScene, count: number): Promise<void> {
   const hops = async () => await Promise.all(routers.map(nextHops))
   await until(
     async () => ((await hops()).every((one) => one === count) ? true : undefined),
-    async () => `each router is to reach ${FAR} through ${count} nodes, not ${(await hops()).join(' and ')}`,
+    async () => `expected each router to reach ${FAR} through ${count} nodes, not ${(await hops()).join(' and ')}`,
     PATIENCE_MS,
   )
 }
 
-/** Resolves when kube-proxy knows both addresses on each node. A connection that comes earlier is never answered. */
+/**
+ * Waits until kube-proxy on every node serves both addresses. A connection that is opened earlier never gets a
+ * response.
+ */
 export async function proxied({ nodes }: Scene): Promise<void> {
   for (const { name, host } of nodes) {
     for (const ip of [NEAR, FAR]) {
       const isAnswered = async () => ((await host.fetch(`http://${ip}/`, 500)).ok ? true : undefined)
-      await until(isAnswered, () => `${name} is to pass on connections to ${ip}`, PATIENCE_MS)
+      await until(isAnswered, () => `expected ${name} to proxy connections to ${ip}`, PATIENCE_MS)
     }
   }
 }
 
-/** The same page by way of a node's own address, for which no speaker is needed. */
+/** Returns the NodePort URL of the web Service, which works without any speaker. */
 export async function nodePortUrl(scene: Scene): Promise<string> {
   const port = await kubectl(scene, 'get', 'service', 'web', '-o', 'jsonpath={.spec.ports[0].nodePort}')
   return `http://${scene.nodes[0]?.host.plan.address}:${port}/`
@@ -154,14 +163,14 @@ const serviceOf = (name: string, annotations: object = {}) => ({
   metadata: { name, namespace: 'default', annotations },
   spec: { type: 'LoadBalancer', selector: { app: 'web' }, ports: [{ port: 80, targetPort: 8080 }] },
 })
-/** Beside Service web, which gets the first address that is free. */
+/** The BGP Service. The Layer 2 Service, web, gets the first free address. */
 export const FAR_SERVICE = serviceOf('far', { 'metallb.io/loadBalancerIPs': FAR })
 
 export async function applyAll(scene: Scene, objects: readonly object[]): Promise<void> {
   await applyText(scene, objects.map((object) => stringify(object)).join('---\n'))
 }
 
-/** What the speakers of the old release read instead of asking the API server: a ConfigMap beside the release. */
+/** Applies the ConfigMap of objects that the stub upstream speakers read instead of querying the API server. */
 export async function giveOldObjects(scene: Scene): Promise<void> {
   const nodes = scene.nodes.map(({ name, host }) => ({
     apiVersion: 'v1',
@@ -185,26 +194,29 @@ export async function giveOldObjects(scene: Scene): Promise<void> {
   await applyAll(scene, [{ apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { 'objects.yaml': text } }])
 }
 
-/** Where Helm and kubectl find their cluster, and a folder for their files. */
+/** The API server for Helm and kubectl, and a directory for their files. */
 export type Admin = Readonly<{ server: ApiServer; directory: string }>
 
-/** Runs a command as an administrator types it, who has Helm, kubectl and our plugin. */
+/** Runs a command in the environment of an administrator who has Helm, kubectl and the kubectl-metallb plugin. */
 async function typed({ server, directory }: Admin, helmPath: string, command: readonly string[]): Promise<string> {
   const homes = ['CACHE', 'CONFIG', 'DATA'].map((name) => `HELM_${name}_HOME=${join(directory, 'helm')}`)
   const path = [dirname(helmPath), dirname(server.kubectl), join(ROOT, 'bin'), process.env['PATH']].join(':')
   return await run(['env', ...homes, `KUBECONFIG=${server.kubeconfig}`, `PATH=${path}`, ...command])
 }
 
-/** Helm in the namespace of the release. */
+/** Runs Helm in the namespace of the release. */
 export async function helm(admin: Admin, program: string, ...args: readonly string[]): Promise<string> {
   return await typed(admin, program, ['helm', '--namespace', 'metallb-system', ...args])
 }
 
-/** The guide's command for the way back, to the stand-in of this version. A release without values has `null`. */
+/**
+ * Runs the guide's command to revert to MetalLB, using the stub chart of the given version. The values file is `null`,
+ * as for a release without values.
+ */
 export async function handBack(admin: Admin, program: string, version: string): Promise<string> {
   const guide = readFileSync(join(ROOT, 'docs/guides/switch-from-metallb.md'), 'utf8')
   const [command] = /^kubectl metallb hand-back .* -f .*$/m.exec(guide) ?? []
-  assert(command, 'the guide has no command for the way back')
+  assert(command, 'the guide has no command to revert to MetalLB')
   const values = join(admin.directory, 'old-values.yaml')
   writeFileSync(values, 'null\n')
   const own: Record<string, string> = {
@@ -220,8 +232,8 @@ export async function handBack(admin: Admin, program: string, version: string): 
 }
 
 /**
- * The chart of an old release. Its settings are its defaults, because Helm hands the values that a user gives on to the
- * next chart.
+ * Creates the stub chart of an upstream MetalLB version and returns its path. Its settings are chart defaults, because
+ * Helm passes user-supplied values on to the next chart.
  */
 export function oldChart({ directory }: Admin, version: string): string {
   const folder = join(directory, `metallb-${version}`)
@@ -231,7 +243,7 @@ export function oldChart({ directory }: Admin, version: string): string {
   return folder
 }
 
-/** Whether all Pods of a workload are as it says now, and ready. */
+/** Reports whether all Pods of a DaemonSet are up to date and ready. */
 export function isRolledOut(object: unknown): boolean {
   const status = (field: string) => Number(fieldAt(object, 'status', field) ?? 0)
   const isSeen = status('observedGeneration') === fieldAt(object, 'metadata', 'generation')

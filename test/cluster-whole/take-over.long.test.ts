@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One command takes over a release of MetalLB's chart, and one goes back. OLD_VERSIONS: from which releases. */
+/**
+ * Tests the one-command migration from a release of MetalLB's chart, and the revert. OLD_VERSIONS selects the MetalLB
+ * versions.
+ */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -7,7 +10,7 @@ import { removeCgroups } from '../../lab/whole-cluster/machine.ts'
 import { runScript } from '../lab/failover-sandbox.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-/** A sandbox has no way out, by which anything that is missing could come. */
+/** Builds all prerequisites first, because the sandbox has no network access. */
 before(() => {
   execFileSync('make', ['image'], { cwd: ROOT, stdio: 'pipe' })
   execFileSync('tools/build-kubernetes', ['node'], { cwd: ROOT, stdio: 'pipe' })
@@ -15,8 +18,8 @@ before(() => {
 })
 after(() => removeCgroups())
 
-test('releases of MetalLB are taken over, and take over again (take-over-cases.ts, in a sandbox)', async (context) => {
-  // What runs in the cluster goes on until the sandbox ends, and that is when the tests are done.
+test('MetalLB releases migrate to metallb-ts and back on an e2e cluster (take-over-cases.ts, in a sandbox)', async (context) => {
+  // The cluster's processes run until the sandbox ends, so the test runner must force an exit when the tests are done.
   const said = await runScript(['--test-force-exit', join(import.meta.dirname, 'take-over-cases.ts')])
   for (const [, line = ''] of said.matchAll(/^(?:ℹ|#) (.*lost.*)$/gm)) context.diagnostic(line)
 })

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The ways that packets for an address take: through which nodes a router sends them, followed as it changes. */
+/** Monitors a router's kernel route to an address, and records how many next hops it has over time. */
 import assert from 'node:assert/strict'
 import { createInterface } from 'node:readline'
 import type { Host } from '../../lab/host.ts'
 
 export class Ways {
-  /** When the router changed its route, in the time of performance.now(), and to how many nodes it then led. */
+  /** Each route change, with its time from performance.now() and the resulting number of next hops. */
   readonly changes: { atMs: number; count: number }[] = []
 
-  /** Begins to listen to the kernel of a router. Ends with the sandbox. */
+  /** Starts `ip monitor route` on a router. The process ends with the sandbox. */
   constructor(router: Host, ip: string) {
     const monitor = router.spawn(['ip', '-oneline', 'monitor', 'route'], 'pipe')
     assert(monitor.stdout)

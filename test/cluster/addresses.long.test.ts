@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Kept, reserved and moved addresses with a real API server, Helm, kubectl and the plugin. */
+/**
+ * Tests retained, reserved and moved addresses against a real API server, using Helm, kubectl and the kubectl plugin.
+ */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -50,13 +52,15 @@ async function lead(kubeconfig = server.kubeconfigFor('controller')): Promise<vo
   running.push(await startLeader(kubeconfig))
 }
 
-/** Without its Lease, the next one need not wait. */
+/**
+ * Kills the leader and deletes its Lease, so that the next controller does not have to wait for the Lease to expire.
+ */
 async function killLeader(): Promise<void> {
   for (const controller of running.splice(0)) await controller.kill()
   await server.client.send('DELETE', LEASE)
 }
 
-/** Returns the exit status and all that the command prints. */
+/** Runs a shell command. Returns its exit status, a space, and its stdout and stderr. */
 function type(command: string): Promise<string> {
   const PATH = [BIN, dirname(server.kubectl), process.env['PATH']].join(delimiter)
   const options = {
@@ -84,7 +88,7 @@ function reservation(name: string, spec: object): Manifest {
   return { ...metallb('AddressReservation', name, spec), apiVersion: 'ipam.metallb.io/v1alpha1' }
 }
 
-test('helm uninstall and install, and kubectl replace --force, keep the address beside a greedy neighbour', async () => {
+test('a Service retains its address across helm uninstall and install and kubectl replace --force, although other Services compete for it', async () => {
   await lead()
   const templates = join(server.directory, 'shop/templates')
   mkdirSync(templates, { recursive: true })
@@ -100,7 +104,7 @@ test('helm uninstall and install, and kubectl replace --force, keep the address 
     server.client,
     { path: '/apis/metallb.io/v1beta1/namespaces/metallb-system/ipaddresspools', name: 'a' },
     (pool) => fieldAt(pool, 'status', 'kept') === '1',
-    'the pool counts the kept address',
+    'the pool status counts the retained address',
   )
   assert.match(await type('kubectl get -A ipaddresspools'), / KEPT\n.* 1\n/)
   assert.match(
@@ -119,7 +123,7 @@ test('helm uninstall and install, and kubectl replace --force, keep the address 
   assert.match(await type(install), /^0 /)
   assert.equal(await addressOf(server, 'web'), address)
 
-  // The first free address is not the one of the Service.
+  // Make sure that the first free address differs from the address of the replaced Service.
   const second = await addressOf(server, 'greedy')
   await server.client.delete(service('web'))
   await noted('web', 'Kept')
@@ -131,7 +135,7 @@ test('helm uninstall and install, and kubectl replace --force, keep the address 
 })
 
 for (const unwritten of ['old', 'new']) {
-  test(`the leader dies in a move before it writes the ${unwritten} Service: the next one ends the move`, async (context) => {
+  test(`the next leader completes an address move if the leader dies before it updates the ${unwritten} Service`, async (context) => {
     const proxy = await HoldingProxy.start(server)
     context.after(() => proxy.close())
     await lead(proxy.kubeconfig)
@@ -144,7 +148,7 @@ for (const unwritten of ['old', 'new']) {
       server.client,
       { path: SERVICES, name: written },
       (one) => ipOf(one) !== had,
-      `${written} is written`,
+      `the status of ${written} is updated`,
     )
     await killLeader()
     await server.client.create(service('third', { loadBalancerIP: address }))
@@ -161,7 +165,7 @@ for (const unwritten of ['old', 'new']) {
       server.client,
       { path: SERVICES, name: 'third' },
       (one) => conditionOf(one) === 'False addressReserved',
-      'third is refused',
+      'third is denied the reserved address',
     )
     await addressOf(server, 'fourth')
     assert.deepEqual(
@@ -171,7 +175,7 @@ for (const unwritten of ['old', 'new']) {
   })
 }
 
-test('a move that is refused changes nothing; a bound address and that of a deleted Service move', async () => {
+test('kubectl metallb move changes nothing when denied, and moves a reserved address and the retained address of a deleted Service', async () => {
   await lead()
   await server.client.create(reservation('door', { pool: 'a', namespaces: ['default'] }))
   const door = await created('bound', {}, { 'ipam.metallb.io/reservation': 'door' })
@@ -204,7 +208,7 @@ test('a move that is refused changes nothing; a bound address and that of a dele
   assert.equal(await addressOf(server, 'heir'), plain)
 })
 
-test('a completed move does not run again after another program has undone it, until it is ordered again', async () => {
+test('a completed address move that another controller has reverted is not repeated until the user requests it again', async () => {
   await lead()
   const [address, other] = [await created('old'), await created('new')]
   const move = 'kubectl metallb move default/old default/new'
@@ -228,7 +232,7 @@ test('a completed move does not run again after another program has undone it, u
   assert.equal(await addressOf(server, 'new'), address)
 })
 
-test('both families move, although the reservation has only one; a refused move leaves the reservation as it was', async () => {
+test('kubectl metallb move moves both IP families although the reservation has only one, and a denied move leaves the reservation unchanged', async () => {
   const addresses = ['10.8.0.1-10.8.0.9', 'fd08::1-fd08::9']
   await server.client.create(metallb('IPAddressPool', 'both', { addresses, autoAssign: false }))
   await lead()
@@ -244,7 +248,7 @@ test('both families move, although the reservation has only one; a refused move 
     server.client,
     door,
     (one) => String(fieldAt(one, 'status', 'addresses')) === '10.8.0.1',
-    'door is as before',
+    'reservation door is unchanged',
   )
   assert.match(await type('kubectl metallb move default/old default/new'), /^0 10.8.0.1 fd08::1 moved/)
   assert.equal(
@@ -253,11 +257,11 @@ test('both families move, although the reservation has only one; a refused move 
   )
 })
 
-test('without the CRD, the leader keeps addresses in memory, and says so once', async () => {
+test('without the AddressReservation CRD, the leader retains addresses in memory and logs that once', async () => {
   const path = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
   const name = 'addressreservations.ipam.metallb.io'
   await server.client.send('DELETE', `${path}/${name}`)
-  await observed(server.client, { path, name }, (crd) => crd === undefined, 'the definition is gone')
+  await observed(server.client, { path, name }, (crd) => crd === undefined, 'the CRD is deleted')
   await lead()
   const address = await created('web')
   await running[0]?.said(
@@ -269,8 +273,8 @@ test('without the CRD, the leader keeps addresses in memory, and says so once', 
   await applyCrds(server.client)
 })
 
-test('1,000 reservations cost the controller at most 4 MB of heap', async (context) => {
-  // Code of the other tests that V8 throws away meanwhile would be subtracted.
+test("1,000 AddressReservations use at most 4 MB of the controller's heap", async (context) => {
+  // Bytecode of earlier tests that V8 flushes during the measurement would be subtracted from the result.
   for (const flag of ['--expose-gc', '--no-flush-bytecode']) setFlagsFromString(flag)
   const collect: () => void = runInNewContext('gc')
   const { api, namespace: home } = await openApi('controller', {
@@ -304,7 +308,7 @@ test('1,000 reservations cost the controller at most 4 MB of heap', async (conte
     for (let round = 0; round < 5; round++) await new Promise(setImmediate).then(() => collect())
     return process.memoryUsage().heapUsed
   }
-  // The first ones also cost the code that V8 compiles for them.
+  // Warm up first, because the first reservations also account for the code that V8 compiles for them.
   const warm = await heapWith(0, 50)
   const megabytes = ((await heapWith(50, 1050)) - warm) / 1e6
   context.diagnostic(`${megabytes.toFixed(2)} MB`)

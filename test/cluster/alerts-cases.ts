@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What Prometheus sees of real programs, in this order: ServiceMonitors, failures, and one alert live. alerts.long.test.ts runs it. */
+/**
+ * Runs the Prometheus tests against real components in this order: ServiceMonitors, recorded failures, and one live
+ * alert. alerts.long.test.ts runs this file.
+ */
 import './alerts-monitors-cases.ts'
 import './alerts-failures-cases.ts'
 import './alerts-live-cases.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Failures and their recoveries, recorded by a real Prometheus, and judged by alert rules: those of the chart, and those of
- * three guides.
+ * Injects failures, records them and their recoveries with a real Prometheus, and evaluates the alert rules of the
+ * chart and of three guides against the recording.
  */
 import { test } from 'node:test'
 import { type InputSeries, inputSeries, timeline, tryRules } from '../../lab/promtool.ts'
@@ -10,9 +10,9 @@ import { scene } from './alerts-open.ts'
 import { Recorder, type Scrapes, stretched } from './alerts-recorder.ts'
 import { RULES, waits } from './alerts-rules.ts'
 
-/** The controller and three speakers. */
+/** Number of scrape targets: the controller and three speakers. */
 const TARGETS = 4
-/** Everything works. */
+/** PromQL expression that has a value while the cluster is fully healthy. */
 const WELL = [
   'sum(metallb_bgp_session_up) == 6',
   'sum(metallb_bfd_session_up) == 6',
@@ -20,15 +20,15 @@ const WELL = [
   'sum(metallb_allocator_addresses_in_use_total) == 2',
   'min(metallb_speaker_ring_members) == 3',
 ].join(' and ')
-/** How long everything works before a failure; no rule looks back further than it works afterwards. */
+/** Healthy minutes before and after a failure. No rule looks back further than the healthy period after it. */
 const [BEFORE, AFTER] = [3, 60]
 const WHOSE = ['chart', 'availability', 'enterprise', 'clusters'] as const
 
 const recorder = new Recorder(scene.prometheus)
-/** Scrapes at which everything worked: after the failure before, and so before the next. */
+/** The latest healthy scrapes, which follow the previous failure and precede the next one. */
 let well: Scrapes = []
 
-test('everything works', async () => {
+test('Prometheus reports a healthy cluster before any failure is injected', async () => {
   await scene.configure()
   well = await recorder.steady(WELL, TARGETS)
 })
@@ -52,17 +52,17 @@ for (const [title, failure] of Object.entries(failuresOf(scene))) {
       ]
       const own = whose === 'clusters' ? series.map(inOneJob) : series
       const trial = { rules: RULES[whose], series: own, moments }
-      await t.test(`${whose}: ${alerts.join(', ') || 'no alert'}`, async () => await tryRules(trial))
+      await t.test(`${whose} rules fire ${alerts.join(', ') || 'no alert'}`, async () => await tryRules(trial))
     }
   })
 }
 
-/** The guide to several clusters has one job for both programs. */
+/** Relabels a series for the multi-cluster guide, which uses one job for both the controller and the speakers. */
 function inOneJob({ series, values }: InputSeries): InputSeries {
   return { series: series.replace(/job="metallb-\w+"/, 'job="metallb"'), values }
 }
 
-/** Lets it happen, and repairs it; resolves with the scrapes that saw it. */
+/** Injects the failure and repairs it again. Resolves with the scrapes that observed the failure. */
 async function play({ begin, seen, targets = TARGETS }: Failure): Promise<Scrapes> {
   const repair = await begin()
   try {
@@ -72,7 +72,10 @@ async function play({ begin, seen, targets = TARGETS }: Failure): Promise<Scrape
   }
 }
 
-/** What kube-state-metrics would say; `lasts` tells whether the failure lasts at this scrape. */
+/**
+ * Builds the series that kube-state-metrics would report. `isFailing` returns whether the failure is active at a
+ * scrape.
+ */
 function kubeSeries({ kube = {} }: Failure, lasts: (at: number) => boolean, scrapes: number): InputSeries[] {
   const [usual, meanwhile] = [new Map(Object.entries(KUBE)), new Map(Object.entries(kube))]
   return Array.from(usual, ([series, value]) => {

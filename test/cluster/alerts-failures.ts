@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Failures for which somebody wants an alert, and those that fire. */
+/** Defines the failure scenarios that should raise an alert, and the alerts that each one fires. */
 import { inParallel } from '../../lab/cluster/apply.ts'
 import { metallb } from '../../lab/cluster/objects.ts'
 import type { Whose } from './alerts-rules.ts'
@@ -11,7 +11,7 @@ import { sessionsAre } from './routers-sights.ts'
 const AVAILABLE = 'kube_deployment_status_replicas_available{deployment="controller",namespace="metallb-system"}'
 const UNAVAILABLE = 'kube_daemonset_status_number_unavailable{daemonset="speaker",namespace="metallb-system"}'
 
-/** What kube-state-metrics says while everything works. */
+/** Values that kube-state-metrics reports for a healthy installation. */
 export const KUBE = {
   'kube_deployment_spec_replicas{deployment="controller",namespace="metallb-system"}': 3,
   [AVAILABLE]: 3,
@@ -19,17 +19,17 @@ export const KUBE = {
 } as const
 
 export type Failure = Readonly<{
-  /** Resolves with what repairs it. */
+  /** Injects the failure. Resolves with a function that repairs it. */
   begin: () => Promise<() => Promise<unknown>>
-  /** An expression that has a value while the failure lasts. */
+  /** PromQL expression that has a value while the failure is active. */
   seen: string
-  /** Programs that answer Prometheus meanwhile; by default all four. */
+  /** Number of scrape targets that are up during the failure. Defaults to all four. */
   targets?: number
-  /** How long it lasts. */
+  /** Simulated duration of the failure in minutes. */
   minutes: number
-  /** All alerts that fire at the end of it; others do not fire. */
+  /** The complete list of alerts, per rule set, that are firing at the end of the failure. */
   fires: Readonly<Partial<Record<Whose, readonly string[]>>>
-  /** What kube-state-metrics says meanwhile. */
+  /** Values that kube-state-metrics reports during the failure. */
   kube?: Readonly<Partial<Record<keyof typeof KUBE, number>>>
 }>
 
@@ -42,7 +42,7 @@ export function failuresOf(scene: AlertsScene): Readonly<Record<string, Failure>
 function failuresOfSessions(scene: AlertsScene): Readonly<Record<string, Failure>> {
   const { routers } = scene
   return {
-    'a router ends': {
+    'alerts when a router stops': {
       begin: async () => {
         await routers.stopRouter('router-1')
         return async () => await scene.startRouter('router-1')
@@ -56,14 +56,14 @@ function failuresOfSessions(scene: AlertsScene): Readonly<Record<string, Failure
         clusters: ['MetalLBNoActiveEndpoints'],
       },
     },
-    'packets of BFD are lost between a node and a router': {
+    'alerts when BFD packets are lost between a node and a router': {
       begin: async () => await dropped(scene, 'router-1', `ip saddr ${routers.addressOf('node-1')} udp dport 3784`),
-      // The BGP session ends with that of BFD, and is then established without it.
+      // The BGP session goes down with the BFD session, and is then re-established without BFD.
       seen: 'sum(metallb_bfd_session_up) == 5 and sum(metallb_bgp_session_up) == 6',
       minutes: 5,
       fires: { chart: ['MetalLBBFDSessionDown'], availability: ['MetalLBBFDSessionDown'] },
     },
-    'sessions end three times, and are up again': {
+    'alerts when BGP sessions flap three times': {
       begin: async () => {
         for (let time = 0; time < 3; time++) {
           await routers.router('router-2').command('clear bgp *')
@@ -81,7 +81,7 @@ function failuresOfSessions(scene: AlertsScene): Readonly<Record<string, Failure
 function failuresOfPrograms(scene: AlertsScene): Readonly<Record<string, Failure>> {
   const { routers } = scene
   return {
-    'a speaker ends': {
+    'alerts when a speaker dies': {
       begin: async () => {
         await routers.speaker('node-3').kill()
         return async () => await scene.startSpeaker('node-3')
@@ -97,7 +97,7 @@ function failuresOfPrograms(scene: AlertsScene): Readonly<Record<string, Failure
       },
       kube: { [UNAVAILABLE]: 1 },
     },
-    'a speaker loses its ring': {
+    'alerts when a speaker is partitioned from the memberlist': {
       begin: async () => {
         const others = ['node-1', 'node-2'] as const
         const addresses = others.map((node) => routers.host(node).plan.address)
@@ -107,7 +107,7 @@ function failuresOfPrograms(scene: AlertsScene): Readonly<Record<string, Failure
       minutes: 5,
       fires: { chart: ['MetalLBSpeakerNotInRing'] },
     },
-    'no controller runs': {
+    'alerts when no controller is running': {
       begin: async () => {
         await scene.controller.stop()
         return async () => await scene.startController()
@@ -135,7 +135,7 @@ function failuresOfServices(scene: AlertsScene): Readonly<Record<string, Failure
       await inParallel(names, 8, async (name) => void (await world.client.request('DELETE', `${SERVICES}/${name}`)))
   }
   return {
-    'a pool is full': {
+    'alerts when a pool is exhausted': {
       begin: create('small', 4),
       seen: 'metallb_allocator_addresses_in_use_total == metallb_allocator_addresses_total',
       minutes: 10,
@@ -149,7 +149,7 @@ function failuresOfServices(scene: AlertsScene): Readonly<Record<string, Failure
         clusters: ['MetalLBIPPoolExhausted'],
       },
     },
-    'a peer has a BFD profile that does not exist': {
+    'alerts when a BGPPeer references a missing BFD profile': {
       begin: async () => {
         const peer = { myASN: 64_512, peerASN: 64_501, peerAddress: '192.168.1.3', bfdProfile: 'missing' }
         await world.client.apply(metallb('BGPPeer', 'held-back', peer, 'v1beta2'))
@@ -159,13 +159,13 @@ function failuresOfServices(scene: AlertsScene): Readonly<Record<string, Failure
       minutes: 2,
       fires: { chart: ['MetalLBStaleConfig'] },
     },
-    'no advertisement has the pool of a Service': {
+    'alerts when no advertisement selects the pool of a Service': {
       begin: create('unadvertised', 1),
       seen: 'sum(metallb_services_unannounced) == 1',
       minutes: 5,
       fires: { chart: ['MetalLBServiceNotAnnounced'] },
     },
-    'another station claims the address of a Service': {
+    'alerts when an external host claims the address of a Service': {
       begin: async () => {
         const claiming = ['arping', '-i', 'eth0', '-W', '0.5', '-S', await world.addressOf('local'), '192.168.1.1']
         const station = scene.routers.host('client').spawn(claiming, 'pipe')
@@ -178,7 +178,7 @@ function failuresOfServices(scene: AlertsScene): Readonly<Record<string, Failure
   }
 }
 
-/** A host drops what arrives there and matches this rule of nftables; the result ends that. */
+/** Makes a host drop incoming packets that match an nftables rule. Returns a function that removes the rule. */
 async function dropped({ routers }: AlertsScene, at: HostName, rule: string): Promise<Repair> {
   const table = `table inet lost {
     chain input { type filter hook input priority 0; ${rule} drop; }

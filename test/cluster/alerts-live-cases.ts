@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** An alert that Prometheus evaluates itself, while its failure happens. */
+/** Tests an alert that Prometheus evaluates live, while the failure is active. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { scene } from './alerts-open.ts'
@@ -15,7 +15,7 @@ async function fires(count: number): Promise<void> {
   })
 }
 
-/** When the first alert was in this state after `startS`; both in seconds since 1970. */
+/** Returns the first time after `startS` at which an alert was in this state. Both times are Unix seconds. */
 async function since(state: 'pending' | 'firing', startS: number): Promise<number> {
   const span = { startS, endS: Date.now() / 1000, stepS: 0.1 }
   const [series] = await prometheus.range(`count(ALERTS{alertstate="${state}"})`, span)
@@ -24,7 +24,7 @@ async function since(state: 'pending' | 'firing', startS: number): Promise<numbe
   return first[0]
 }
 
-test('Prometheus itself: an alert of the chart is pending, then it fires, and it is gone after the recovery', async () => {
+test('an alert of the chart goes from pending to firing in a live Prometheus and resolves after recovery', async () => {
   await fires(0)
   const startS = Date.now() / 1000
   await routers.stopRouter('router-2')

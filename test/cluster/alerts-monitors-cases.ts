@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What Prometheus reads by the ServiceMonitors and scrape configurations of guides. */
+/** Tests which targets Prometheus scrapes with the ServiceMonitors and scrape configurations of the guides. */
 import { suite, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { installation } from '../../lab/cluster/apply.ts'
@@ -14,11 +14,14 @@ import { corrected, guide } from './guide-text.ts'
 
 let port = 9091
 const OFTEN = { scrape_interval: '500ms', scrape_timeout: '500ms' }
-/** Without a group, `${1}` is empty, and so is the name of every metric. */
+/**
+ * Adds a capture group to the relabeling regex. Without it the replacement is empty, and so is the name of every
+ * metric.
+ */
 const GROUPED = ["'metallb_.*'", "'(metallb_.*)'"] as const
 const SPEAKERS = ['speaker-node-1', 'speaker-node-2', 'speaker-node-3']
 
-/** Resolves when a Prometheus with this configuration has read these targets, as `JOB POD UP`. */
+/** Resolves when a Prometheus with this configuration has scraped exactly these targets, each given as `JOB POD UP`. */
 async function reads(config: { scrape_configs: readonly object[] }, expected: readonly string[]): Promise<void> {
   const often = config.scrape_configs.map((each) => ({ ...each, ...OFTEN }))
   const directory = scratchDirectory('prometheus')
@@ -36,9 +39,9 @@ async function reads(config: { scrape_configs: readonly object[] }, expected: re
   }
 }
 
-// Prometheus takes 5 s until it reads its first target.
-suite('what Prometheus reads by the configuration of guides', { concurrency: true }, () => {
-  test('1.16: one monitor for both programs, whose job is a label of their Services', async () => {
+// The tests run concurrently because Prometheus needs 5 s before it scrapes its first target.
+suite('Prometheus scrape targets with the ServiceMonitors of the guides', { concurrency: true }, () => {
+  test('1.16: one ServiceMonitor scrapes the controller and the speakers, with the job name from a Service label', async () => {
     const cluster = { services: installation(), pods: scene.pods }
     const configs = scrapeConfigs(documents(guide('1.16-service-monitor.yaml')), cluster)
     await reads(
@@ -47,7 +50,7 @@ suite('what Prometheus reads by the configuration of guides', { concurrency: tru
     )
   })
 
-  test('4.12: a monitor for each program; with a group in its expression, metrics of speakers keep their names', async () => {
+  test('4.12: one ServiceMonitor per component scrapes the speakers only if the relabeling regex has a capture group', async () => {
     const cluster = { services: documents(render(guide('4.3-values.yaml'))), pods: scene.pods }
     const text = guide('4.12-service-monitors.yaml')
     const areRead = async (monitors: string, up: 0 | 1) => {

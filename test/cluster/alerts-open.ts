@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The one scene of this process, for all files of cases that alerts-cases.ts brings together. */
+/** Creates the AlertsFixture that is shared by all case files that alerts-cases.ts imports. */
 import { after } from 'node:test'
 import { hurried } from './alerts-rules.ts'
 import { AlertsScene } from './alerts-scene.ts'
 
-/** Judged by Prometheus while the failures happen. */
+/** The alert that Prometheus evaluates live while the failures are injected. */
 const LIVE = 'MetalLBBGPSessionDown'
 
 export const scene = await AlertsScene.open({ groups: [{ name: 'live', rules: [hurried(LIVE, 2)] }] })

@@ -1,20 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Records what Prometheus sees before, during and after a failure. */
+/** Records the series that Prometheus scrapes before, during and after a failure. */
 import type { Prometheus, Series } from '../../lab/prometheus.ts'
 import { eventually } from '../interop/bgp-scene.ts'
 import { RULES } from './alerts-rules.ts'
 
-/** Between two scrapes, and the time that a speaker on a busy machine has for its answer. */
+/**
+ * Prometheus scrape interval in milliseconds. It is also the scrape timeout, which a speaker must meet on a busy
+ * machine.
+ */
 export const SCRAPE_MS = 500
-/** By then an answer is recorded, or that there was none. */
+/** Time in milliseconds after which Prometheus has stored the result of a scrape, successful or not. */
 const RECORDED_MS = SCRAPE_MS + 200
-/** So many scrapes in a row must see the same. */
+/** Number of consecutive scrapes that must observe the same state. */
 const STEADY = 2
-/** Those that rules ask for. */
+/** Names of the metrics that the alert rules query. */
 const METRICS = new Set(['up', ...(JSON.stringify(RULES).match(/\bmetallb_\w+/g) ?? [])])
 const RECORDED = `{__name__=~"${[...METRICS].join('|')}"}`
 
-/** Times of scrapes, in seconds since 1970. */
+/** Timestamps of Prometheus scrapes in Unix seconds. */
 export type Scrapes = readonly number[]
 
 export class Recorder {
@@ -25,9 +28,9 @@ export class Recorder {
   }
 
   /**
-   * Resolves when `expr` has had a value at two scrapes in a row, and so many targets have answered. So what a change
-   * causes on its way is not recorded: it takes a second or less, and a Prometheus with an ordinary interval would see one
-   * scrape of it at most.
+   * Resolves when `expr` has had a value at two consecutive scrapes with `targets` targets up. This leaves transient
+   * states out of the recording: they last a second or less, so a Prometheus with a normal interval would see them in
+   * at most one scrape.
    */
   async steady(expr: string, targets: number): Promise<Scrapes> {
     let seen = 0
@@ -41,11 +44,11 @@ export class Recorder {
     return await eventually(probe, async () => {
       const down = await this.#prometheus.query(DOWN)
       const names = down.map(({ metric }) => `${metric['__name__']} ${metric['pod']}`)
-      return `'${expr}' held at ${seen} of the last ${STEADY} scrapes; what is 0: ${names.join(', ')}`
+      return `'${expr}' held at ${seen} of the last ${STEADY} scrapes; series with value 0: ${names.join(', ')}`
     })
   }
 
-  /** All that was recorded from the first of these scrapes to the last. */
+  /** Returns all series that were recorded between the first and the last of these scrapes. */
   async recorded(scrapes: Scrapes): Promise<readonly Series[]> {
     return await this.#range(RECORDED, scrapes)
   }
@@ -56,10 +59,10 @@ export class Recorder {
   }
 }
 
-/** For the message of a failure. */
+/** Selects the targets and sessions that are down, for the message of a failed test. */
 const DOWN = '{__name__=~"up|metallb_b.+_session_up"} == 0'
 
-/** Lets these scrapes stand for so many minutes: each for several, or for none. */
+/** Resamples scrapes to one per simulated minute, repeating or skipping scrapes as needed. */
 export function stretched(scrapes: Scrapes, minutes: number): Scrapes {
   return Array.from({ length: minutes }, (_, at) => scrapes[Math.floor((at * scrapes.length) / minutes)] ?? 0)
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The alert rules that tests judge: those of the chart, and those of guides. */
+/** Loads the alert rules under test from the Helm chart and from the guides. */
 import assert from 'node:assert/strict'
 import { parse, parseAllDocuments } from 'yaml'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
@@ -7,16 +7,18 @@ import { isRecord, listAt, textAt } from '../../src/lib/unchecked.ts'
 import { render } from '../../tools/chart.ts'
 import { guide } from './guide-text.ts'
 
-/** What people have who use the Prometheus operator. On the chart's own port, the metrics would need a token. */
+/**
+ * Chart values for users of the Prometheus operator. On the chart's default port, the metrics would require a token.
+ */
 const VALUES = 'prometheus: { metricsPort: 7472, serviceMonitor: { enabled: true }, prometheusRule: { enabled: true } }'
 
-/** The content of a rule file. */
+/** Contents of a Prometheus rule file. */
 type Rules = Readonly<{ groups: readonly unknown[] }>
 
-/** The objects of the chart for people who use the Prometheus operator. */
+/** The objects that the Helm chart renders for users of the Prometheus operator. */
 export const chart: readonly Manifest[] = documents(render(VALUES))
 
-/** The last three are the guides to high availability, for an enterprise, and to several clusters. */
+/** Alert rule sets by origin: the Helm chart, and the high-availability, enterprise and multi-cluster guides. */
 export const RULES = {
   chart: rulesIn(chart),
   availability: rulesIn(documents(guide('1.17-alerts.yaml'))),
@@ -26,7 +28,7 @@ export const RULES = {
 
 export type Whose = keyof typeof RULES
 
-/** An alert of the chart as it is, but it fires after so many seconds. */
+/** Returns an alert rule of the chart with its `for` duration replaced by the given number of seconds. */
 export function hurried(alert: string, seconds: number): object {
   const rules = listAt(RULES.chart, 'groups').flatMap((group) => listAt(group, 'rules'))
   const rule = rules.find((one) => textAt(one, 'alert') === alert)
@@ -34,7 +36,7 @@ export function hurried(alert: string, seconds: number): object {
   return { ...rule, for: `${seconds}s` }
 }
 
-/** Whether this alert fires only when its condition has lasted for some time. */
+/** Reports whether an alert rule has a `for` duration, so that it is pending before it fires. */
 export function waits(whose: Whose, alert: string): boolean {
   const rules = listAt(RULES[whose], 'groups').flatMap((group) => listAt(group, 'rules'))
   return rules.some((rule) => textAt(rule, 'alert') === alert && textAt(rule, 'for') !== '')
@@ -44,7 +46,7 @@ export function documents(text: string): readonly Manifest[] {
   return parseAllDocuments(text).map((document) => document.toJS())
 }
 
-/** What the Prometheus operator makes of the PrometheusRule among these objects. */
+/** Returns the rule file that the Prometheus operator would generate from the PrometheusRule among these objects. */
 function rulesIn(objects: readonly Manifest[]): Rules {
   return {
     groups: listAt(

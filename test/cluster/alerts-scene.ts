@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Two routers, three speakers in a ring and a controller, which a real Prometheus reads as the ServiceMonitors of the
- * chart say. Everything works until a test breaks it.
+ * Provides the fixture for alert tests: two routers, three speakers in one memberlist, and a controller, all scraped by
+ * a real Prometheus according to the chart's ServiceMonitors. The cluster is healthy until a test injects a failure.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -20,7 +20,7 @@ const CONTROLLER = {
   args: ['--port=7472', '--health-probe-port=0'],
   env: { METALLB_ML_SECRET_NAME: 'memberlist', METALLB_DEPLOYMENT: 'controller' },
 } as const
-/** Those of the guide to high availability. */
+/** Host addresses, as in the high-availability guide. */
 const ADDRESSES = {
   'node-1': '192.168.1.10/24',
   'node-2': '192.168.1.11/24',
@@ -45,13 +45,16 @@ export class AlertsScene {
     this.prometheus = prometheus
   }
 
-  /** Everything runs, but there is no configuration yet. Prometheus evaluates `rules`, the content of a rule file. */
+  /**
+   * Starts all components, without any MetalLB configuration. Prometheus evaluates `rules`, the contents of a rule
+   * file.
+   */
   static async open(rules: object): Promise<AlertsScene> {
     const routers = await RoutersScene.open(CONTROLLER)
     await routers.move(ADDRESSES)
     const directory = scratchDirectory('prometheus')
     const ruleFile = join(directory, 'rules.yml')
-    writeFileSync(ruleFile, JSON.stringify(rules)) // JSON is YAML, too
+    writeFileSync(ruleFile, JSON.stringify(rules)) // JSON is valid YAML.
     const config = {
       global: {
         scrape_interval: `${SCRAPE_MS}ms`,
@@ -75,7 +78,7 @@ export class AlertsScene {
     await this.routers.close()
   }
 
-  /** A session of each node with both routers, and an address for each protocol. */
+  /** Configures a BGP session from each node to both routers, and creates one BGP and one layer 2 Service. */
   async configure(): Promise<void> {
     const { world } = this.routers
     await world.kubectl('label', 'node', ...NODES, 'metallb.universe.tf/speaker=true')
@@ -88,7 +91,7 @@ export class AlertsScene {
     await this.createService('local', 'lan')
   }
 
-  /** Creates a Service with endpoints on all nodes, which asks for an address of this pool. */
+  /** Creates a Service that has endpoints on all nodes and requests an address from the given pool. */
   async createService(name: string, from: string): Promise<void> {
     const { client } = this.routers.world
     await client.apply(endpointSlice(name, NODES))

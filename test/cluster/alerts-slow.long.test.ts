@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Alerts about what takes minutes or days. The clock is simulated; the ledger, the counters and the metrics are those of the
- * controller.
+ * Tests the alerts for conditions that develop over minutes or days. The clock is simulated; the allocation table,
+ * counters and metrics are the controller's real ones.
  */
 import { test } from 'node:test'
 import { type InputSeries, type Moment, timeline, tryRules } from '../../lab/promtool.ts'
@@ -24,12 +24,12 @@ import { RULES, type Whose } from './alerts-rules.ts'
 const STEPS_MS = { minute: 60_000, hour: 3_600_000 } as const
 const DAY = 24
 const YEAR = 365 * DAY
-/** Prometheus also reads a speaker, or an alert would say that there is none. */
+/** Prometheus must also scrape a speaker, or an alert about missing speakers would fire. */
 const SPEAKER = 'metallb_build_info{program="speaker"}'
 
-/** A controller that leads, with one pool, and what Prometheus reads of it in each minute or hour. */
+/** Simulates a leading controller with one pool, and records a scrape of its metrics every minute or hour. */
 class Controller {
-  /** When the certificate of its webhooks expires. promtool begins in 1970. */
+  /** Expiry time of the webhook certificate in Unix milliseconds. promtool starts its clock in 1970. */
   expiresAtMs = YEAR * STEPS_MS.hour
   readonly #step: keyof typeof STEPS_MS
   readonly #clock = new SimClock()
@@ -53,7 +53,7 @@ class Controller {
     this.#ledger.setPools([pool('web', addresses)])
   }
 
-  /** Reads this IPAddressPool, before which there was none. */
+  /** Loads an IPAddressPool with these addresses as if there were no previous configuration. */
   read(addresses: string): void {
     Object.assign(this.#configuration, objects.load(objects.pool('web', [addresses])))
   }
@@ -68,7 +68,7 @@ class Controller {
     this.#allocations.onGone(`default/${name}`)
   }
 
-  /** Lets so many minutes or hours pass; the result is the last of them. */
+  /** Advances the clock by this many minutes or hours. Returns the index of the last scrape. */
   async pass(steps: number): Promise<number> {
     for (let step = 0; step < steps; step++) {
       await this.#clock.advance(STEPS_MS[this.#step])
@@ -78,7 +78,7 @@ class Controller {
     return this.#scrapes.length - 1
   }
 
-  /** `given` are series of other programs. */
+  /** Asserts which alerts of a rule set fire at the given moments. `extraSeries` are the series of other components. */
   async judge(whose: Whose, moments: readonly Moment[], given: readonly InputSeries[] = []): Promise<void> {
     const names = [...(this.#scrapes[0]?.keys() ?? [])]
     const valuesOf = (series: string) => timeline(this.#scrapes.map((scrape) => scrape.get(series)))
@@ -88,7 +88,7 @@ class Controller {
   }
 }
 
-test('a Service stays without an address for five minutes', async (t) => {
+test('MetalLBAllocationFailure fires when a Service has no address for five minutes', async (t) => {
   const controller = new Controller('192.0.2.1-192.0.2.2', 'minute')
   for (const name of ['first', 'second']) controller.create(name)
   const full = await controller.pass(15)
@@ -109,7 +109,7 @@ test('a Service stays without an address for five minutes', async (t) => {
   }
 })
 
-test('one of three controllers ends, and another one leads', async (t) => {
+test('MetalLBControllerDown fires when one of three controllers stops while another one leads', async (t) => {
   const leader = new Controller('192.0.2.0/27', 'minute')
   const [begin, end] = [5, 20]
   const last = await leader.pass(30)
@@ -133,32 +133,33 @@ test('one of three controllers ends, and another one leads', async (t) => {
   }
 })
 
-/** One program of several answers Prometheus in some minutes only, from the tenth on. */
+/** An outage pattern: from the tenth minute on, one of several replicas responds to Prometheus only in some minutes. */
 type Outage = Readonly<{
   name: string
   answers: (minute: number) => boolean
-  /** The first and the last minute of the alert; there is none without them. */
+  /** First and last minute in which the alert fires. If absent, no alert fires. */
   speaker?: readonly [first: number, last: number]
   controller?: readonly [first: number, last: number]
 }>
 const [BEGIN, LAST] = [10, 59]
 const OUTAGES: readonly Outage[] = [
   {
-    name: 'is down for three minutes, up for one, and so on',
+    name: 'is repeatedly down for three minutes and up for one',
     answers: (at) => at < BEGIN || (at - BEGIN) % 4 === 3,
     speaker: [BEGIN + 9, LAST],
     controller: [BEGIN + 19, LAST],
   },
   {
-    // Prometheus 2 also counts the scrape at the start of the ten minutes; from version 3 on, this ends a minute earlier.
-    name: 'answers again after 20 minutes',
+    // Prometheus 2 includes the scrape at the start of the ten-minute window. From version 3 on, the alert ends a
+    // minute earlier.
+    name: 'recovers after 20 minutes',
     answers: (at) => at < BEGIN || at >= BEGIN + 20,
     speaker: [BEGIN + 5, BEGIN + 24],
     controller: [BEGIN + 15, BEGIN + 24],
   },
   { name: 'misses a scrape', answers: (at) => at !== BEGIN },
   { name: 'misses its first scrape', answers: (at) => at !== 0 },
-  { name: 'restarts with its node in four minutes', answers: (at) => at < BEGIN || at >= BEGIN + 4 },
+  { name: 'is down for four minutes while its node reboots', answers: (at) => at < BEGIN || at >= BEGIN + 4 },
 ]
 for (const { name, answers, ...fires } of OUTAGES) {
   for (const [program, alert] of [
@@ -166,7 +167,7 @@ for (const { name, answers, ...fires } of OUTAGES) {
     ['controller', 'MetalLBControllerDown'],
   ] as const) {
     const [first, last] = fires[program] ?? [LAST + 1, LAST]
-    test(`a ${program} ${name}: ${first > last ? 'no alert' : alert}`, async () => {
+    test(`when a ${program} ${name}, the chart's rules fire ${first > last ? 'no alert' : alert}`, async () => {
       const leader = new Controller('192.0.2.0/27', 'minute')
       await leader.pass(LAST + 1)
       const minutes = Array.from({ length: LAST + 1 }, (_, at) => at)
@@ -182,7 +183,7 @@ for (const { name, answers, ...fires } of OUTAGES) {
   }
 }
 
-test('ten Services a minute are created for five minutes', async () => {
+test('MetalLBHighServiceAllocations fires when ten Services per minute are created for five minutes', async () => {
   const controller = new Controller('192.0.2.0/24', 'minute')
   const before = await controller.pass(5)
   for (let minute = 0; minute < 5; minute++) {
@@ -199,7 +200,7 @@ test('ten Services a minute are created for five minutes', async () => {
   ])
 })
 
-test('the first configuration has an error, until it is corrected', async () => {
+test('MetalLBStaleConfig and MetalLBConfigNotLoaded fire until an invalid initial configuration is corrected', async () => {
   const controller = new Controller('192.0.2.0/27', 'minute')
   controller.read('192.0.2.300/32')
   const wrong = await controller.pass(5)
@@ -213,7 +214,7 @@ test('the first configuration has an error, until it is corrected', async () => 
   ])
 })
 
-test('a pool that grows by three Services a day is full within a week, until it gets more addresses', async () => {
+test('MetalLBAddressPoolFullSoon fires for a pool that gains three Services per day, and resolves when the pool is enlarged', async () => {
   const controller = new Controller('192.0.2.0/27', 'hour')
   const moments: Moment[] = []
   for (let day = 1; day <= 7; day++) {
@@ -228,7 +229,7 @@ test('a pool that grows by three Services a day is full within a week, until it 
   await controller.judge('chart', [...moments, { at: await controller.pass(2), alerts: [] }])
 })
 
-test('a pool that many Services came to at once is not about to be full', async () => {
+test('MetalLBAddressPoolFullSoon does not fire after a single burst of new Services', async () => {
   const controller = new Controller('192.0.2.0/27', 'hour')
   const moments = [{ at: await controller.pass(DAY), alerts: [] }]
   for (let count = 0; count < 20; count++) controller.create(String(count))
@@ -236,7 +237,7 @@ test('a pool that many Services came to at once is not about to be full', async 
   await controller.judge('chart', moments)
 })
 
-test('the certificate of the webhooks expires within a week, until there is a new one', async () => {
+test('MetalLBCertificateExpiring fires in the last week of the webhook certificate, until it is renewed', async () => {
   const controller = new Controller('192.0.2.0/27', 'hour')
   controller.expiresAtMs = 9 * DAY * STEPS_MS.hour
   const before = await controller.pass(2 * DAY)

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Alert rules, judged by the metrics of failures: real speakers, a controller and routers in namespaces of a sandbox. */
+/**
+ * Tests the alert rules against the metrics of real failures, with speakers, a controller and routers in sandboxed
+ * network namespaces.
+ */
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 import { buildTool } from '../lab/wire-namespace.ts'
 
-test('alerts fire during their failure alone (alerts-cases.ts, in a sandbox)', async () => {
-  buildTool('test/lab/tap.c') // and with it the native part
+test('Prometheus alerts fire during their failure and at no other time', async () => {
+  buildTool('test/lab/tap.c') // This also builds the native addon.
   await runScript([join(import.meta.dirname, 'alerts-cases.ts')])
 })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the other tests here stand on: a real API server that can be asked, killed, and made to forget. */
+/**
+ * Tests the harness that the other integration tests rely on: a real API server that can be queried, killed and
+ * compacted.
+ */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { after, before, test } from 'node:test'
@@ -19,7 +22,7 @@ before(async () => {
 })
 after(async () => await server.stop())
 
-test('all CRDs are accepted, established, and served without a complaint', async () => {
+test('the API server accepts and establishes all CRDs without schema violations', async () => {
   await applyCrds(server.client)
   const { items: crds } = await server.client.list(CRDS)
   assert.equal(crds.length, 12)
@@ -32,7 +35,7 @@ test('all CRDs are accepted, established, and served without a complaint', async
   }
 })
 
-test('kubectl works with the kubeconfig, and says the version that was built', async () => {
+test("kubectl works with the harness's kubeconfig and has the same version as the API server", async () => {
   const { stdout } = await promisify(execFile)(server.kubectl, [
     '--kubeconfig',
     server.kubeconfig,
@@ -45,7 +48,7 @@ test('kubectl works with the kubeconfig, and says the version that was built', a
   assert.equal(clientVersion.gitVersion, serverVersion.gitVersion)
 })
 
-test('a service account without a role may do nothing, and the audit log says who asked', async () => {
+test('the API server denies a service account without a role and records the user in the audit log', async () => {
   const { status } = await server.clientFor(CONTROLLER).send('GET', '/api/v1/services')
   assert.equal(status, 403)
   const refusals = server.auditEvents().filter(({ responseStatus }) => responseStatus?.code === 403)
@@ -55,7 +58,7 @@ test('a service account without a role may do nothing, and the audit log says wh
   )
 })
 
-test('objects as a cluster has them', async () => {
+test('the API server stores the objects of the test builders, including Node and Service status', async () => {
   await apply(server.client, [namespace(), pool('a', '192.0.2.0/24'), service('web'), endpointSlice('web', ['node-1'])])
   await createNode(server.client, 'node-1', { address: '10.0.0.1' })
   const node = await server.client.get('/api/v1/nodes/node-1')
@@ -72,7 +75,7 @@ test('objects as a cluster has them', async () => {
   assert.deepEqual((await seen)?.['status'], { loadBalancer: { ingress } })
 })
 
-test('killed and started again, it knows what it knew, at the same address', async () => {
+test('the API server keeps its objects and its address after a kill and restart', async () => {
   const firstPid = server.pid
   await server.kill()
   await assert.rejects(server.client.get('/api/v1/nodes'))
@@ -81,7 +84,7 @@ test('killed and started again, it knows what it knew, at the same address', asy
   assert.equal((await server.client.list('/api/v1/nodes')).items.length, 1)
 })
 
-test('what was compacted is gone: a watch from before ends with 410', async () => {
+test('a watch from a compacted resourceVersion ends with 410 Gone', async () => {
   const { metadata } = await server.client.list('/api/v1/services')
   const names = Array.from({ length: 20 }, (_, index) => `later-${index}`)
   await inParallel(names, 4, async (name) => void (await server.client.create(service(name))))

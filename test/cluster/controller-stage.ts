@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the tests of the controller share: a namespace per test, the pool, and what Services say they hold. */
+/**
+ * Provides helpers for controller tests: starts controllers, and reads the addresses and conditions in Service status.
+ */
 import assert from 'node:assert/strict'
 import { mkdtempSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -15,15 +17,15 @@ export const SERVICES = '/api/v1/namespaces/default/services'
 export const POOL_ANNOTATION = 'metallb.io/ip-allocated-from-pool'
 const READS: ReadonlySet<string> = new Set(['get', 'list', 'watch'])
 
-/** What controllers and speakers may do, as the manifests have it, for an installation in this namespace. */
+/** Returns the RBAC objects of the install manifests for the controller and speakers, moved to the given namespace. */
 export function rightsIn(home: string): readonly Manifest[] {
   return readManifests(JSON.stringify({ items: installation('rights') }).replaceAll('metallb-system', home))
 }
 
-/** The flags of a controller whose configuration is in metallb-system. */
+/** Flags for a controller that reads its configuration from metallb-system. */
 export const HOME: readonly string[] = ['--namespace', 'metallb-system']
 
-/** Starts a controller of the checkout; the kubeconfig is that of its service account, or a proxy's. */
+/** Starts a controller from the checkout. The kubeconfig belongs to its service account or points to a proxy. */
 export function startController(
   kubeconfig: string,
   own: readonly string[] = HOME,
@@ -34,31 +36,34 @@ export function startController(
   return new ClusterProgram(['controller', '--kubeconfig', kubeconfig, '--page-port=0', ...own, ...quiet], options)
 }
 
-/** Starts one and resolves when it leads. */
+/** Starts a controller and resolves when it has become the leader. */
 export async function startLeader(kubeconfig: string): Promise<ClusterProgram> {
   const controller = startController(kubeconfig)
   try {
     await controller.said('leading')
   } catch (error) {
-    await controller.kill() // nobody else knows it, and it would keep the test file running
+    await controller.kill() // The caller has no handle to the process, which would keep the test file running.
     throw error
   }
   return controller
 }
 
-/** The first address of a Service, '' where it has none. */
+/** Returns the first ingress IP of a Service, or '' if it has none. */
 export function ipOf(service: Manifest | undefined): string {
   const ip = fieldAt(service, 'status', 'loadBalancer', 'ingress', 0, 'ip')
   return typeof ip === 'string' ? ip : ''
 }
 
-/** Resolves with the address when the Service has one. */
+/** Waits until the Service has an ingress IP, and returns it. */
 export async function addressOf(server: ApiServer, name: string): Promise<string> {
   const place = { path: SERVICES, name }
   return ipOf(await observed(server.client, place, (service) => ipOf(service) !== '', `${name} has an address`))
 }
 
-/** The condition metallb.io/AddressAssigned, or another one of ours, as `status reason`; '' where there is none. */
+/**
+ * Formats a metallb.io condition of a Service (AddressAssigned by default) as `status reason`. Returns '' if it is
+ * absent.
+ */
 export function conditionOf(service: Manifest | undefined, name = 'AddressAssigned'): string {
   const conditions = fieldAt(service, 'status', 'conditions')
   const all: unknown[] = Array.isArray(conditions) ? conditions : []
@@ -66,7 +71,7 @@ export function conditionOf(service: Manifest | undefined, name = 'AddressAssign
   return ours === undefined ? '' : `${String(fieldAt(ours, 'status'))} ${String(fieldAt(ours, 'reason'))}`
 }
 
-/** Name → address of all Services of type LoadBalancer. */
+/** Returns the address of every LoadBalancer Service, keyed by Service name. */
 export async function holdings(server: ApiServer): Promise<Map<string, string>> {
   const { items } = await server.client.list(SERVICES)
   return holdingsOf(new Map(items.map((item) => [item.metadata.name, item])))
@@ -77,23 +82,30 @@ function holdingsOf(services: Objects): Map<string, string> {
   return new Map(ours.map(([name, service]) => [name, ipOf(service)]))
 }
 
-/** Resolves with what all hold once every Service, or as many as `room`, has an address. */
+/**
+ * Waits until every Service has an address or `poolSize` addresses are assigned. Returns the addresses by Service name.
+ */
 export async function allServed(server: ApiServer, room: number): Promise<Map<string, string>> {
   const isServed = (services: Objects) => {
     const held = [...holdingsOf(services).values()]
     return held.filter((ip) => ip !== '').length >= Math.min(room, held.length)
   }
-  return holdingsOf(await observedAll(server.client, SERVICES, { holds: isServed, what: 'all Services are served' }))
+  return holdingsOf(
+    await observedAll(server.client, SERVICES, { holds: isServed, what: 'all Services have an address' }),
+  )
 }
 
-/** Fails where an address is held twice or lies outside 192.0.2.1 to 192.0.2.`last`. */
+/** Asserts that no address is assigned twice and that all lie between 192.0.2.1 and 192.0.2.`last`. */
 export function assertSound(held: ReadonlyMap<string, string>, last: number, when: string): void {
   const ips = [...held.values()].filter((ip) => ip !== '')
-  assert.equal(new Set(ips).size, ips.length, `${when}: an address is held twice: ${JSON.stringify([...held])}`)
-  for (const ip of ips) assert.ok(Number(ip.split('.')[3]) <= last, `${when}: ${ip} is not of the pool`)
+  assert.equal(new Set(ips).size, ips.length, `${when}: an address is assigned twice: ${JSON.stringify([...held])}`)
+  for (const ip of ips) assert.ok(Number(ip.split('.')[3]) <= last, `${when}: ${ip} is outside the pool`)
 }
 
-/** What the controller wrote since, as `verb resource name`; the Lease is its own affair. */
+/**
+ * Returns the controller's API writes from audit event `since` on, as `verb resource name`. Lease renewals are
+ * excluded.
+ */
 export function writesSince(server: ApiServer, since: number): string[] {
   return server
     .auditEvents()

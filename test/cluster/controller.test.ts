@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The controller as a process beside a real API server: one allocation from end to end, and what it costs. */
+/**
+ * Tests the controller process against a real API server: allocation from end to end, and the API writes that it needs.
+ */
 import assert from 'node:assert/strict'
 import { after, before, beforeEach, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -23,7 +25,7 @@ import {
 } from './controller-stage.ts'
 
 const METALLB = '/apis/metallb.io/v1beta1/namespaces/metallb-system'
-/** Longer than anything is put off: pool counters are written once a second. */
+/** Longer than any deferred write. Pool counters are written once per second. */
 const QUIET_MS = 1500
 const isClear = (web: Manifest | undefined) =>
   ipOf(web) === '' && conditionOf(web) === '' && web?.metadata.annotations?.[POOL_ANNOTATION] === undefined
@@ -44,10 +46,15 @@ before(async () => {
     server.client,
     place,
     (state) => fieldAt(state, 'status', 'result') === 'Valid',
-    'the controller works',
+    'the controller reports a valid configuration',
   )
   const first = { path: `${METALLB}/ipaddresspools`, name: 'a' }
-  await observed(server.client, first, (seen) => fieldAt(seen, 'status', 'availableIPv4') === 4, 'the pool is counted')
+  await observed(
+    server.client,
+    first,
+    (seen) => fieldAt(seen, 'status', 'availableIPv4') === 4,
+    'the pool status has counters',
+  )
 })
 after(async () => {
   await controller?.stop()
@@ -60,14 +67,14 @@ beforeEach(async () => {
   await sleep(QUIET_MS)
 })
 
-test('a new Service: address, annotation, condition and event, by two writes', async () => {
+test('the controller writes address, annotation and condition of a new Service in one patch and records one event', async () => {
   const since = server.auditEvents().length
   await server.client.create(service('web'))
   assert.equal(await addressOf(server, 'web'), '192.0.2.1')
   const web = await server.client.get(`${SERVICES}/web`)
   assert.equal(web.metadata.annotations?.[POOL_ANNOTATION], 'a')
   assert.equal(conditionOf(web), 'True Assigned')
-  // The API server may have something to say of its cluster IP.
+  // Filter by source, because the API server may record its own events about the cluster IP.
   const selector = encodeURIComponent(`involvedObject.uid=${web.metadata.uid},source=metallb-controller`)
   await sleep(QUIET_MS)
   const { items } = await server.client.list(`/api/v1/namespaces/default/events?fieldSelector=${selector}`)
@@ -76,11 +83,11 @@ test('a new Service: address, annotation, condition and event, by two writes', a
     [['Normal', 'IPAllocated', 'Assigned IP ["192.0.2.1"]', 'metallb-controller']],
   )
   const [first, ...others] = writesSince(server, since).map((write) => write.split(' ').slice(0, 2).join(' '))
-  assert.equal(first, 'patch services', 'the user waits for this one')
+  assert.equal(first, 'patch services', 'the Service is written first, because the user waits for it')
   assert.deepEqual(others.toSorted(), ['create events', 'patch ipaddresspools'])
 })
 
-test('a change that does not matter costs no write', async () => {
+test('the controller writes nothing after an irrelevant change to a Service', async () => {
   await server.client.create(service('web'))
   await addressOf(server, 'web')
   await sleep(QUIET_MS)
@@ -90,19 +97,24 @@ test('a change that does not matter costs no write', async () => {
   assert.deepEqual(writesSince(server, since), [])
 })
 
-test('a full pool: the condition says so, and a deletion serves the one that waits', async () => {
+test('the controller reports poolExhausted on a pending Service and assigns it the address of a deleted Service', async () => {
   for (const name of ['a', 'b', 'c', 'd']) {
     await server.client.create(service(name))
     await addressOf(server, name)
   }
   await server.client.create(service('late'))
   const place = { path: SERVICES, name: 'late' }
-  await observed(server.client, place, (late) => conditionOf(late) === 'False poolExhausted', 'late is told')
+  await observed(
+    server.client,
+    place,
+    (late) => conditionOf(late) === 'False poolExhausted',
+    'late reports poolExhausted',
+  )
   await server.client.delete(service('b'))
   assert.equal(await addressOf(server, 'late'), '192.0.2.2')
 })
 
-test('a Service that is no load balancer any more says nothing of ours', async () => {
+test('the controller clears address, condition and annotation when a Service is no longer of type LoadBalancer', async () => {
   await server.client.create(service('web'))
   await addressOf(server, 'web')
   await server.client.apply({
@@ -110,10 +122,10 @@ test('a Service that is no load balancer any more says nothing of ours', async (
     spec: { type: 'ClusterIP', ports: [{ port: 80 }], selector: { app: 'web' } },
   })
   const place = { path: SERVICES, name: 'web' }
-  await observed(server.client, place, isClear, 'web is clear')
+  await observed(server.client, place, isClear, 'web is cleared')
 })
 
-test('conditions of others stay', async () => {
+test('the controller preserves Service conditions that other controllers wrote', async () => {
   const other = {
     type: 'example.com/Ready',
     status: 'True',
@@ -128,29 +140,34 @@ test('conditions of others stay', async () => {
   await server.client.request('PATCH', path, { body, type: 'application/strategic-merge-patch+json' })
   await server.client.apply(service('web', {}, { annotations: { 'metallb.io/loadBalancerIPs': '192.0.2.3' } }))
   const place = { path: SERVICES, name: 'web' }
-  const web = await observed(server.client, place, (seen) => ipOf(seen) === '192.0.2.3', 'web has what it asks for')
+  const web = await observed(
+    server.client,
+    place,
+    (seen) => ipOf(seen) === '192.0.2.3',
+    'web has the requested address',
+  )
   assert.match(JSON.stringify(fieldAt(web, 'status', 'conditions')), /example\.com\/Ready/)
   assert.equal(conditionOf(web), 'True Assigned')
 })
 
-test('pool counters and ConfigurationState follow; a ConfigurationState that is deleted comes back', async () => {
+test('the controller updates pool counters and ConfigurationState, and recreates a deleted ConfigurationState', async () => {
   await server.client.create(service('web'))
   await observed(server.client, { path: `${METALLB}/ipaddresspools`, name: 'a' }, counted, 'one address is counted')
   const place = { path: `${METALLB}/configurationstates`, name: 'controller' }
   const valid = await observed(server.client, place, says('Valid'), 'the configuration is valid')
   assert.equal(valid?.metadata.labels?.['metallb.io/component-type'], 'controller')
   await server.client.apply(pool('b', '192.0.2.3-192.0.2.9'))
-  await observed(server.client, place, says('Invalid'), 'an overlap is said')
+  await observed(server.client, place, says('Invalid'), 'the overlap is reported')
   await server.client.delete(metallb('ConfigurationState', 'controller', {}))
-  await observed(server.client, place, says('Invalid'), 'it is said again')
+  await observed(server.client, place, says('Invalid'), 'the overlap is reported again')
   await server.client.delete(pool('b'))
   await observed(server.client, place, says('Valid'), 'the configuration is valid again')
 })
 
-test('a restart writes nothing', async () => {
+test('the controller writes nothing after a restart', async () => {
   for (const name of ['a', 'b', 'c', 'd', 'e']) await server.client.create(service(name))
   const place = { path: SERVICES, name: 'e' }
-  await observed(server.client, place, (seen) => conditionOf(seen) === 'False poolExhausted', 'e is told')
+  await observed(server.client, place, (seen) => conditionOf(seen) === 'False poolExhausted', 'e reports poolExhausted')
   await sleep(QUIET_MS)
   assert.equal(await controller?.stop(), 0)
   const since = server.auditEvents().length
@@ -159,7 +176,7 @@ test('a restart writes nothing', async () => {
   assert.deepEqual(writesSince(server, since), [])
 })
 
-test('the API server away for 15 seconds: nothing lost, and what was asked for meanwhile is served', async (context) => {
+test('the controller keeps its allocations through a 15 s API server outage and promptly allocates afterwards', async (context) => {
   await server.client.create(service('before'))
   const ip = await addressOf(server, 'before')
   await server.kill()
@@ -169,12 +186,12 @@ test('the API server away for 15 seconds: nothing lost, and what was asked for m
   await server.client.create(service('after'))
   assert.equal(await addressOf(server, 'after'), '192.0.2.2')
   const servedMs = performance.now() - started
-  context.diagnostic(`served ${(servedMs / 1000).toFixed(1)} s after the API server was ready`)
-  assert.ok(servedMs < 10_000, 'nobody waits for the end of pauses that grew while it was away')
+  context.diagnostic(`address assigned ${(servedMs / 1000).toFixed(1)} s after the API server was ready`)
+  assert.ok(servedMs < 10_000, 'allocation does not wait for the backoff that grew during the outage')
   assert.equal((await holdings(server)).get('before'), ip)
 })
 
-test('a Service on a cluster without pools has an event, and the leader logs a warning', async () => {
+test('the controller records an event and logs a warning for a Service when no pool exists', async () => {
   await server.client.delete(pool('a', '192.0.2.1-192.0.2.4'))
   await server.client.create(service('web'))
   await observedAll(server.client, '/api/v1/namespaces/default/events', {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Each panel of our dashboards, and of those in guides, has something to draw: a real Prometheus answers its queries with
- * what real controllers and speakers say. dashboards.long.test.ts runs this file.
+ * Tests that every panel of the chart's dashboards and of the guides' dashboards has data. A real Prometheus evaluates
+ * the queries against the metrics of real controllers and speakers. dashboards.long.test.ts runs this file.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -24,13 +24,15 @@ after(async () => {
   await scene.close()
 })
 
-/** From some readings before the first event on: `increase` needs them. */
+/** The range starts a few samples before the first event, because `increase` needs earlier samples. */
 const rangeS = Math.ceil(endS - startS) + 3
 const TIME = timeVariables({ rangeS, stepS: 1, scrapeS: 1 })
-/** With a point at the very end. */
+/** The query range is aligned so that it has a point at its very end. */
 const RANGE = { startS: endS - rangeS, endS, stepS: 1 }
 
-/** What Grafana gets for the queries of a panel, by their letters. */
+/**
+ * Returns the series that Grafana would get for each query of a panel, keyed by refId. Fails if a query has no data.
+ */
 async function drawn(dashboard: Dashboard, title: string, variables = {}): Promise<Map<string, Series[]>> {
   const panel = dashboard.panels.find((one) => one.title === title)
   assert.ok(panel, title)
@@ -39,16 +41,16 @@ async function drawn(dashboard: Dashboard, title: string, variables = {}): Promi
     const query = filledIn(expr, { ...TIME, ...variables })
     const all = instant ? await prometheus.query(query, endS) : await prometheus.range(query, RANGE)
     const found = all.filter(({ values }) => values.some(([, value]) => Number.isFinite(Number(value))))
-    assert.ok(found.length > 0, `${title}: nothing to draw for ${query}`)
+    assert.ok(found.length > 0, `${title}: no data for ${query}`)
     results.set(refId, found)
   }
   return results
 }
 
-/** As a user sees them who changes nothing. */
+/** Default values of the dashboard variables. */
 const ALL = { cluster: '.*', service: '' }
 
-/** The labels and the value of each series of the first query. */
+/** Returns the labels and the value of each series of a panel's first query. */
 async function rows(dashboard: Dashboard, title: string): Promise<(readonly [labels: string, value: number])[]> {
   const [first = []] = (await drawn(dashboard, title, ALL)).values()
   const found = first.map(({ metric, values }) => [Object.values(metric).join(' '), Number(values[0]?.[1])] as const)
@@ -57,7 +59,7 @@ async function rows(dashboard: Dashboard, title: string): Promise<(readonly [lab
 
 for (const dashboard of [OVERVIEW, ROUTERS]) {
   for (const { title } of dashboard.panels) {
-    test(`${dashboard.title}, ${title}: there is something to draw`, async () => {
+    test(`dashboard ${dashboard.title} has data for the panel ${title}`, async () => {
       await drawn(dashboard, title, ALL)
     })
   }
@@ -65,7 +67,7 @@ for (const dashboard of [OVERVIEW, ROUTERS]) {
 
 const STATS: readonly (readonly [Dashboard, title: string, value: number])[] = [
   [OVERVIEW, 'Services without IP', 1],
-  [OVERVIEW, 'Not announced', 0], // a Service without endpoints is silent by intention
+  [OVERVIEW, 'Not announced', 0], // A Service without endpoints is intentionally not announced.
   [OVERVIEW, 'BGP sessions down', 2],
   [OVERVIEW, 'Speakers missing', 1],
   [OVERVIEW, 'Configuration', 0],
@@ -73,16 +75,16 @@ const STATS: readonly (readonly [Dashboard, title: string, value: number])[] = [
   [OVERVIEW, 'Leader missing', 0],
   [ROUTERS, 'BGP sessions up', 4],
   [ROUTERS, 'BFD sessions down', 2],
-  // api and old, from two nodes to two routers
+  // Services api and old, each from two nodes to two routers.
   [ROUTERS, 'Routes sent', 8],
 ]
 for (const [dashboard, title, value] of STATS) {
-  test(`${title} says ${value}`, async () => {
+  test(`the dashboard stat ${title} shows ${value}`, async () => {
     assert.deepEqual(await rows(dashboard, title), [['', value]])
   })
 }
 
-test('the table of troubles names Services, with the condition and the reason', async () => {
+test("the dashboard's table of unhealthy Services shows the condition and the reason of each", async () => {
   const troubles = new Map(await rows(OVERVIEW, 'Services in trouble'))
   const refused = 'AddressAssigned poolExhausted default/late'
   assert.deepEqual([...troubles.keys()], [refused, 'Announced noEndpoints default/quiet'])
@@ -90,7 +92,7 @@ test('the table of troubles names Services, with the condition and the reason', 
   assert.ok(sinceS > startS && sinceS < endS, `${sinceS}`)
 })
 
-test('the table of addresses names the node that took over, and when', async () => {
+test("the dashboard's layer 2 table shows the node that took over each address, and when", async () => {
   const owners = await rows(OVERVIEW, 'Who answers for an address (Layer 2)')
   assert.equal(owners.length, 6)
   assert.deepEqual(
@@ -101,7 +103,7 @@ test('the table of addresses names the node that took over, and when', async () 
   assert.ok(Math.min(...times) > startS && Math.max(...times) < endS, times.join())
 })
 
-test('the table of sessions names the router that is away, and the one that was', async () => {
+test("the dashboard's BGP session table shows the router that is down and the router that has recovered", async () => {
   const living = NODES.filter((node) => node !== lost)
   const sessions = new Map(await rows(ROUTERS, 'Sessions in trouble'))
   for (const node of living) {
@@ -110,14 +112,14 @@ test('the table of sessions names the router that is away, and the one that was'
   }
 })
 
-test('1.18: the dashboard for high availability', async () => {
+test('1.18: every panel of the high-availability dashboard has data', async () => {
   const dashboard = readDashboard(guide('1.18-grafana.json'))
   for (const { title } of dashboard.panels) await drawn(dashboard, title)
   const [pools = []] = (await drawn(dashboard, 'IP Pool Utilization')).values()
   assert.deepEqual(new Set(pools.map(({ metric }) => metric['pool'])), new Set(['edge', 'lan', 'legacy']))
 })
 
-test('4.13: the dashboard for an enterprise, with its variable', async () => {
+test('4.13: every panel of the enterprise dashboard has data for its namespace variable', async () => {
   const dashboard = readDashboard(guide('4.13-grafana.json'))
   const [variable] = labelQueries(dashboard)
   assert.ok(variable)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A cluster with everything that a dashboard should show, and a Prometheus that reads its metrics every second: three
- * nodes and three routers, of which one is away and one was away for a moment; a Service without an address, one that no
- * node announces, and a node whose speaker has died.
+ * Provides a cluster with every state that a dashboard should show, scraped by Prometheus every second. It has three
+ * nodes and three routers, of which one is down and one was briefly down; a Service without an address; a Service that
+ * no node announces; and a node whose speaker has died.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,7 +15,7 @@ import { ADDRESS } from './guide-world.ts'
 import { monitoredByChart, startMember } from './routers-members.ts'
 import { NODES, type NodeName, ROUTERS, RoutersScene } from './routers-scene.ts'
 
-/** Of the controller, and of each speaker. */
+/** Metrics port of the controller and of each speaker. */
 const METRICS_PORT = 7472
 const ADDRESSES = {
   'node-1': '192.168.1.10/24',
@@ -43,14 +43,17 @@ const CONFIGURATION = [
   metallb('IPAddressPool', 'legacy', { addresses: ['10.0.200.1/32'], autoAssign: false }),
   metallb('BGPAdvertisement', 'edge', { ipAddressPools: ['edge', 'legacy'] }),
 ]
-/** All have endpoints. */
+/** The Services that have endpoints. */
 const SERVICES = [
   ...WEB.map((name) => service(name)),
   service('api', {}, ofPool('edge')),
   service('old', {}, ofPool('legacy')),
 ]
 
-/** What Prometheus makes of the chart's monitors; `metallb` is the job of another guide, of which only `up` is kept. */
+/**
+ * Builds a Prometheus configuration from the chart's monitors. The job `metallb` belongs to another guide and keeps
+ * only `up`.
+ */
 function configOf(directory: string, scene: RoutersScene): object {
   const rules = join(directory, 'kube-state-metrics.json')
   writeFileSync(rules, JSON.stringify({ groups: [{ name: 'kube-state-metrics', rules: OTHERS }] }))
@@ -68,7 +71,7 @@ function configOf(directory: string, scene: RoutersScene): object {
   }
 }
 
-/** Series of kube-state-metrics, which does not run here. */
+/** Recording rules that stand in for kube-state-metrics, which does not run here. */
 const OTHERS = [
   ['kube_deployment_status_replicas_available', 'deployment', 'controller', 1],
   ['kube_daemonset_status_number_ready', 'daemonset', 'speaker', 2],
@@ -80,14 +83,17 @@ const OTHERS = [
 export type Played = Readonly<{
   scene: RoutersScene
   prometheus: Prometheus
-  /** When Prometheus read the first and the last of it, in seconds since 1970. */
+  /** Times of the first and the last scrape of the scenario, in Unix seconds. */
   startS: number
   endS: number
-  /** The node whose speaker died; it answered for `web`. */
+  /** The node whose speaker died. It was announcing the Service `web`. */
   lost: NodeName
 }>
 
-/** Resolves when Prometheus has seen all of it. */
+/**
+ * Starts the cluster, injects the failures that dashboards should show, and resolves when Prometheus has scraped them
+ * all.
+ */
 export async function playTroubles(): Promise<Played> {
   const env = { METALLB_ML_SECRET_NAME: 'memberlist', METALLB_DEPLOYMENT: 'controller' }
   const scene = await RoutersScene.open({ args: [`--port=${METRICS_PORT}`, '--health-probe-port=0'], env })
@@ -100,19 +106,19 @@ export async function playTroubles(): Promise<Played> {
   ])
   const directory = scratchDirectory('prometheus')
   const prometheus = await startPrometheus({ directory, port: 9090, config: configOf(directory, scene) })
-  /** Resolves with the time when this has a value. */
+  /** Waits until the PromQL expression has a value, and returns the time of that sample. */
   const shows = async (expr: string): Promise<number> => {
     const probe = async () => (await prometheus.query(expr))[0]?.values[0]?.[0]
     const parts = async () => {
       const values = expr.split(' and ').map(async (part) => await prometheus.query(part.replace(/ == .*/, '')))
-      return `it never was so: ${expr}; ${JSON.stringify(await Promise.all(values))}`
+      return `the expression never had a value: ${expr}; ${JSON.stringify(await Promise.all(values))}`
     }
     return await eventually(probe, parts)
   }
   const startS = await shows('sum(metallb_bgp_session_up) == 6')
   const endpoints = SERVICES.map(({ metadata }) => endpointSlice(metadata.name, NODES))
   await apply(scene.world.client, [...SERVICES, ...endpoints, service('quiet')])
-  await scene.world.addressOf('old') // the only one of its pool
+  await scene.world.addressOf('old') // This Service gets the only address of its pool.
   await apply(scene.world.client, [service('late', {}, ofPool('legacy'))])
   await scene.stopRouter('router-2')
   await shows('sum(metallb_bgp_session_up) == 3')

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Nodes, routers and a Prometheus on one link, in network namespaces of a sandbox that goes with its processes. */
+/**
+ * Tests the Grafana dashboards with nodes, routers and Prometheus on one link, in network namespaces of a temporary
+ * sandbox.
+ */
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 import { buildTool } from '../lab/wire-namespace.ts'
 
-test('dashboards show a cluster with troubles (dashboards-cases.ts, in a sandbox)', async () => {
-  buildTool('test/lab/tap.c') // and with it the native part
+test('Grafana dashboards show the failures of an unhealthy cluster', async () => {
+  buildTool('test/lab/tap.c') // This also builds the native addon.
   await runScript([join(import.meta.dirname, 'dashboards-cases.ts')])
 })

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What is in the way in clusters that people have: Pod Security that forbids the speakers, another load balancer that
- * writes the same Services, and a Secret with nothing in it. distributions.long.test.ts runs this file in a namespace.
+ * Tests conditions that are common in Kubernetes distributions: Pod Security that forbids the speakers, another load
+ * balancer that writes the same Services, and an empty Secret. distributions.long.test.ts runs this file in a network
+ * namespace.
  */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
@@ -25,7 +26,7 @@ const MERGE = 'application/merge-patch+json'
 const LEVEL = 'pod-security.kubernetes.io/enforce'
 const CONTROLLER_PORT = 9120
 const SPEAKER_PORT = 9122
-/** Long enough for another round of corrections, which take milliseconds. */
+/** Long enough for another round of status corrections, which take milliseconds. */
 const QUIET_MS = 2000
 
 let server: ApiServer
@@ -46,7 +47,7 @@ async function enforce(level: string): Promise<void> {
   await client.request('PATCH', HOME, { body: { metadata: { labels: { [LEVEL]: level } } }, type: MERGE })
 }
 
-/** Creates the Pod that the DaemonSet controller would create. Returns what the API server says against it. */
+/** Creates the DaemonSet's Pod as a dry run. Returns the API server's error message, or '' if the Pod is admitted. */
 async function createSpeaker(daemonSet: Manifest): Promise<string> {
   const template = Object(fieldAt(daemonSet, 'spec', 'template'))
   const metadata = { ...template.metadata, name: 'speaker-x' }
@@ -71,7 +72,7 @@ const isTold = (one: Manifest | undefined) => conditionOf(one, 'Announced') === 
 const isLeft = (one: Manifest | undefined) => conditionOf(one) === 'False otherLoadBalancer'
 const isOurs = (one: Manifest | undefined) => conditionOf(one) === 'True Assigned'
 
-test('Pod Security forbids the speakers: log, event and Services name the command that helps, and it does', async () => {
+test('when Pod Security forbids the speakers, the controller reports it in log, event and Service conditions with a command that fixes it', async () => {
   await enforce('baseline')
   const daemonSet = await client.get('/apis/apps/v1/namespaces/metallb-system/daemonsets/speaker')
   const refusal = await createSpeaker(daemonSet)
@@ -82,14 +83,14 @@ test('Pod Security forbids the speakers: log, event and Services name the comman
   const selector = encodeURIComponent(`involvedObject.uid=${daemonSet.metadata.uid},reason=speakersForbidden`)
   const events = await observedAll(client, `${HOME}/events?fieldSelector=${selector}`, {
     holds: (all) => all.size === 1,
-    what: 'an event of the DaemonSet',
+    what: 'the DaemonSet has an event',
   })
   assert.deepEqual(
     [...events.values()].map(({ message }) => message),
     [msg],
   )
   await client.create(service('silent'))
-  await observed(client, { path: SERVICES, name: 'silent' }, isTold, 'the Service says it, too')
+  await observed(client, { path: SERVICES, name: 'silent' }, isTold, 'the Service reports speakersForbidden')
   const [, command = ''] = /: run (kubectl label namespace .+)$/.exec(msg) ?? []
   assert.equal(command, `kubectl label namespace metallb-system ${LEVEL}=privileged`)
   await enforce('privileged')
@@ -97,7 +98,7 @@ test('Pod Security forbids the speakers: log, event and Services name the comman
   await client.delete(service('silent'))
 })
 
-/** Gives each Service the address of the node as soon as it has another one, as ServiceLB does. */
+/** Imitates the ServiceLB of k3s: overwrites any other address of the Service with the node's address. */
 async function rival(name: string, signal: AbortSignal): Promise<void> {
   const path = `${SERVICES}/${name}/status?fieldManager=k3s-cloud-controller-manager`
   const body = { status: { loadBalancer: { ingress: [{ ip: '10.0.0.1', ipMode: 'VIP' }] } } }
@@ -107,18 +108,18 @@ async function rival(name: string, signal: AbortSignal): Promise<void> {
   }
 }
 
-test('another load balancer writes the same Service: after the third time it is left alone, and says why', async () => {
+test('the controller stops writing a Service that another load balancer has overwritten three times, and reports why', async () => {
   const off = new AbortController()
   await client.create(service('torn'))
   const rivalry = rival('torn', off.signal)
-  const torn = await observed(client, { path: SERVICES, name: 'torn' }, isLeft, 'the Service is left alone')
+  const torn = await observed(client, { path: SERVICES, name: 'torn' }, isLeft, 'the Service reports otherLoadBalancer')
   assert.deepEqual(fieldAt(torn, 'status', 'loadBalancer', 'ingress'), [{ ip: '10.0.0.1', ipMode: 'VIP' }])
   assert.match(
     JSON.stringify(fieldAt(torn, 'status', 'conditions')),
     /k3s-cloud-controller-manager keeps .* --disable=/,
   )
   const patches = writesSince(server, 0).filter((write) => write === 'patch services torn')
-  assert.equal(patches.length, 4, 'three addresses and the reason')
+  assert.equal(patches.length, 4, 'three address writes and one for the condition')
   const since = server.auditEvents().length
   await sleep(QUIET_MS)
   assert.deepEqual(
@@ -126,15 +127,20 @@ test('another load balancer writes the same Service: after the third time it is 
     [],
   )
   await client.create(service('other'))
-  assert.equal(await addressOf(server, 'other'), '192.0.2.1', 'the address is free for others')
+  assert.equal(await addressOf(server, 'other'), '192.0.2.1', 'the address is free for other Services')
   off.abort()
   await rivalry
   await controller.stop()
   controller = await startPod(server, { program: 'controller', name: 'controller-2', port: CONTROLLER_PORT })
-  await observed(client, { path: SERVICES, name: 'torn' }, isOurs, 'without the other one it is served')
+  await observed(
+    client,
+    { path: SERVICES, name: 'torn' },
+    isOurs,
+    'the Service gets an address once the other load balancer is gone',
+  )
 })
 
-test('an empty key of the member list: the speaker stays, says why in its ConfigurationState, and goes on', async () => {
+test('a speaker with an empty memberlist key keeps running, reports it in its ConfigurationState, and recovers when the key is set', async () => {
   const directory = scratchDirectory('empty')
   const key = join(directory, 'secretkey')
   writeFileSync(key, '')

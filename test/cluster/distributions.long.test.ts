@@ -3,5 +3,5 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 
-test('what distributions have in store (distributions-cases.ts, in a network namespace)', () =>
+test('MetalLB reports Pod Security denials, competing load balancers and an empty memberlist key', () =>
   runTestsInNamespace(join(import.meta.dirname, 'distributions-cases.ts')))

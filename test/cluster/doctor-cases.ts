@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What goes wrong in clusters is provoked, `metallb doctor` finds it, and the command that it prints mends it.
- * doctor.long.test.ts runs this file in a namespace.
+ * Provokes common cluster problems, and checks that `metallb doctor` finds each one and that the command it prints
+ * fixes it. doctor.long.test.ts runs this file in a network namespace.
  */
 import assert from 'node:assert/strict'
 import { execFile, execFileSync, spawnSync } from 'node:child_process'
@@ -57,7 +57,7 @@ async function startController(args: readonly string[] = []): Promise<Controller
 
 type Answer = Readonly<{ status: number; text: string }>
 
-/** `metallb doctor` beside a controller, as `kubectl metallb doctor` runs it. */
+/** Runs `metallb doctor` against a controller's run directory, as `kubectl metallb doctor` does. */
 async function doctor(output: 'table' | 'json', { runDirectory }: ControllerPod = pod): Promise<Answer> {
   const { promise, resolve } = Promise.withResolvers<Answer>()
   execFile(LAUNCHER, ['doctor', '-o', output, '--run-dir', runDirectory], (error, stdout, stderr) => {
@@ -66,7 +66,9 @@ async function doctor(output: 'table' | 'json', { runDirectory }: ControllerPod 
   return await promise
 }
 
-/** Resolves with the symptoms of this code, when there are some, or when there are none left. */
+/**
+ * Polls `doctor` until it reports findings with this code or, if `isExpected` is false, none. Returns those findings.
+ */
 async function symptoms(code: string, isExpected: boolean, where = pod): Promise<readonly unknown[]> {
   const end = performance.now() + PATIENCE_MS
   for (;;) {
@@ -79,7 +81,7 @@ async function symptoms(code: string, isExpected: boolean, where = pod): Promise
   }
 }
 
-/** Runs what the doctor prints, with the rights of an administrator. */
+/** Runs a shell command that `doctor` printed, with administrator permissions. */
 function run(command: string): void {
   const PATH = [dirname(server.kubectl), process.env['PATH']].join(delimiter)
   execFileSync('sh', ['-c', command], { env: { ...process.env, PATH, KUBECONFIG: server.kubeconfig }, stdio: 'pipe' })
@@ -90,9 +92,9 @@ async function commandMends(code: string): Promise<void> {
   await symptoms(code, false)
 }
 
-test('all nodes are excluded', () => commandMends('allNodesExcluded'))
+test('doctor detects and fixes that all nodes are excluded from load balancers', () => commandMends('allNodesExcluded'))
 
-test('a pool contains addresses of nodes', async () => {
+test('doctor detects and fixes a pool that contains node addresses', async () => {
   await apply(client, [pool('lan', '192.168.1.0/27'), metallb('L2Advertisement', 'lan', {})])
   await commandMends('poolOverlapsNode')
   assert.deepEqual(fieldAt(await client.get(await client.pathOf(pool('lan'))), 'spec', 'addresses'), [
@@ -101,14 +103,14 @@ test('a pool contains addresses of nodes', async () => {
   ])
 })
 
-test('a selector admits what another one of the list excludes', async () => {
+test('doctor detects and fixes a node selector that matches nodes that another selector in the list excludes', async () => {
   const notR1 = { matchExpressions: [{ key: 'rack', operator: 'NotIn', values: ['r1'] }] }
   const linux = { matchExpressions: [{ key: 'kubernetes.io/hostname', operator: 'Exists' }] }
   await client.apply(metallb('L2Advertisement', 'lan', { nodeSelectors: [notR1, linux] }))
   await commandMends('exclusionUndone')
 })
 
-test('a BGPPeer for no node has an error: no ConfigurationState says so, but doctor, status and the metric of the alert do', async () => {
+test('doctor, status and the stale-config metric report an invalid BGPPeer that selects no node, although ConfigurationState is valid', async () => {
   const spec = {
     myASN: 64_500,
     peerASN: 64_501,
@@ -128,7 +130,7 @@ test('a BGPPeer for no node has an error: no ConfigurationState says so, but doc
   await symptoms('unknownBfdProfile', false)
 })
 
-test('kube-proxy is in IPVS mode without strictARP', async () => {
+test('doctor detects and fixes kube-proxy in IPVS mode without strictARP', async () => {
   const place = { name: 'kube-proxy', namespace: 'kube-system' }
   const config = 'kind: KubeProxyConfiguration\nipvs:\n  strictARP: false\nmode: ipvs\n'
   await client.create({ apiVersion: 'v1', kind: 'ConfigMap', metadata: place, data: { 'config.conf': config } })
@@ -148,7 +150,7 @@ function oldKind(group: string, plural: string, kind: string): Manifest {
   return { apiVersion: 'apiextensions.k8s.io/v1', kind: 'CustomResourceDefinition', metadata, spec }
 }
 
-test('kinds of earlier installations are left', async () => {
+test('doctor detects and fixes obsolete CRDs from earlier installations', async () => {
   await client.create(oldKind('metallb.io', 'addresspools', 'AddressPool'))
   await client.create(oldKind('frrk8s.metallb.io', 'bgpsessionstates', 'BGPSessionState'))
   const metadata = { name: 'config', namespace: 'metallb-system' }
@@ -156,14 +158,14 @@ test('kinds of earlier installations are left', async () => {
   await commandMends('oldKind')
 })
 
-test('the API server cannot call the webhooks', async () => {
+test('doctor detects that the API server cannot reach the webhooks', async () => {
   run("nft 'table ip wall { chain out { type filter hook output priority 0; tcp dport 9443 drop; }; }'")
   assert.match(textAt((await symptoms('webhookUnreachable', true))[0], 'message'), /let it reach port 9443/)
   run('nft delete table ip wall')
   await symptoms('webhookUnreachable', false)
 })
 
-test('Pod Security forbids the speakers', async () => {
+test('doctor detects and fixes a Pod Security level that forbids the speakers', async () => {
   await client.create({
     apiVersion: 'v1',
     kind: 'Event',
@@ -177,11 +179,11 @@ test('Pod Security forbids the speakers', async () => {
   run(textAt(found, 'fix'))
   const { metadata } = await client.get(`/api/v1/namespaces/${HOME}`)
   assert.equal(metadata.labels?.['pod-security.kubernetes.io/enforce'], 'privileged')
-  await addSpeaker('n1') // by then its DaemonSet may create it
+  await addSpeaker('n1') // The DaemonSet is now allowed to create the Pod.
   await symptoms('speakersForbidden', false)
 })
 
-/** A speaker that runs, as far as the API server knows. */
+/** Creates the API objects of a running speaker, without a process behind them. */
 async function addSpeaker(nodeName: string): Promise<void> {
   const labels = { app: 'metallb', component: 'speaker' }
   const spec = { nodeName, containers: [{ name: 'speaker', image: 'none' }] }
@@ -196,11 +198,12 @@ async function addSpeaker(nodeName: string): Promise<void> {
   await client.create(metallb('ConfigurationState', `speaker-${nodeName}`, {}))
 }
 
-test('traffic policy Local without local endpoints', async () => {
+test('doctor detects a Service with externalTrafficPolicy Local and no local endpoints', async () => {
   await apply(client, [service('web', { externalTrafficPolicy: 'Local' }), endpointSlice('web', ['n9'])])
   const message = 'no node can answer for <address>: n2 has no ready endpoint'
   const notAnnounced = [{ reason: 'notOwner', message, services: ['default/web'] }]
-  await client.patchStatus(metallb('ConfigurationState', 'speaker-n1', {}), { notAnnounced }) // as its speaker would
+  // Write the status that the speaker would write.
+  await client.patchStatus(metallb('ConfigurationState', 'speaker-n1', {}), { notAnnounced })
   const [found] = await symptoms('notOwner', true)
   assert.deepEqual(listAt(found, 'concerns'), ['Service default/web'])
   assert.match(textAt(found, 'message'), /no node can answer .*: n2 has no ready endpoint/)
@@ -216,7 +219,7 @@ test('traffic policy Local without local endpoints', async () => {
   await symptoms('notOwner', false)
 })
 
-test('another load balancer writes the same Services', async () => {
+test('doctor detects another load balancer that writes the same Services', async () => {
   const [off, path] = [new AbortController(), `${SERVICES}/torn`]
   await client.create(service('torn'))
   const rivalry = (async () => {
@@ -238,7 +241,7 @@ test('another load balancer writes the same Services', async () => {
   await client.delete(service('torn'))
 })
 
-test('a certificate that somebody else renews is about to end', async () => {
+test('doctor detects an externally managed webhook certificate that expires soon', async () => {
   const directory = scratchDirectory('certificate')
   const write = async (days: number) => {
     const validity = { notBeforeMs: Date.now() - DAY_MS, notAfterMs: Date.now() + days * DAY_MS }
@@ -255,12 +258,12 @@ test('a certificate that somebody else renews is about to end', async () => {
   await other.stop()
 })
 
-test('nothing is left to mend: exit status 0, and all checks with their mark', async () => {
+test('doctor exits with status 0 and marks every check as passed on a healthy cluster', async () => {
   await symptoms('speakerMissing', true)
   await addSpeaker('n2')
   await symptoms('speakerMissing', false)
   let { status, text } = await doctor('table')
-  // On a busy machine, the API server may not answer in time, and then the doctor says so.
+  // Retry, because on a busy machine the API server may not respond in time, which `doctor` reports with status 2.
   for (const end = performance.now() + PATIENCE_MS; status === 2 && performance.now() < end; await sleep(500)) {
     ;({ status, text } = await doctor('table'))
   }

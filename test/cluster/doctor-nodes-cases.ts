@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What only speakers can see is provoked on their nodes: they say so in their ConfigurationStates, and the command that
- * they name mends it. doctor.long.test.ts runs this file in namespaces.
+ * Provokes node problems that only speakers can detect. The speakers report them in their ConfigurationStates, and the
+ * command in each message fixes the problem. doctor.long.test.ts runs this file in network namespaces.
  */
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
@@ -18,10 +18,10 @@ const WALL =
   'table ip wall { chain in { type filter hook input priority 0; tcp dport 7946 drop; udp dport 7946 drop; }; }'
 let scene: RingScene
 let plugin: ChildProcess
-/** Another program on the speaker's port for metrics. */
+/** Another process that occupies the speaker's metrics port. */
 let exporter: ReturnType<typeof runOnNode>
 
-/** Runs a command of a shell on a node. */
+/** Runs a shell command on a node. */
 function onNode(node: NodeName, command: string): void {
   execFileSync('ip', ['netns', 'exec', node, 'sh', '-c', command], { stdio: 'pipe' })
 }
@@ -31,7 +31,10 @@ function runOnNode(node: NodeName, script: string) {
   return spawn('ip', ['netns', 'exec', node, process.execPath, '-e', script], { stdio: ['ignore', 'pipe', 'inherit'] })
 }
 
-/** Resolves with the sentence of a condition of the node's speaker, or with '' when it has none. */
+/**
+ * Waits until the node's speaker reports the condition or, if `isExpected` is false, no longer does. Returns its
+ * message or ''.
+ */
 async function said(node: NodeName, code: string, isExpected: boolean): Promise<string> {
   const sentenceIn = (state: unknown) => {
     const all = listAt(state, 'status', 'conditions')
@@ -43,13 +46,13 @@ async function said(node: NodeName, code: string, isExpected: boolean): Promise<
   const name = `speaker-${node}`
   const found = await observedAll(scene.server.client, STATES, {
     holds: (states) => (sentenceIn(states.get(name)) !== '') === isExpected,
-    what: `${node} ${isExpected ? 'says' : 'no longer says'} ${code}`,
+    what: `${node} ${isExpected ? 'says' : 'no longer reports'} ${code}`,
     deadlineMs: 60_000,
   })
   return sentenceIn(found.get(name))
 }
 
-/** Runs the commands that these sentences end with, and asserts that the conditions go. */
+/** Runs the command at the end of each condition's message, and asserts that the conditions disappear. */
 async function commandsMend(node: NodeName, codes: readonly string[]): Promise<void> {
   for (const code of codes) {
     const sentence = await said(node, code, true)
@@ -83,17 +86,17 @@ after(async () => {
   await scene.close()
 })
 
-test('the speaker reports a host port that is in use, until the other program ends', async () => {
+test('the speaker reports a host port that is in use until the other process exits', async () => {
   assert.match(await said('node-2', 'hostPortInUse', true), /^port 7472\/TCP for metrics .* prometheus\.metricsPort/)
   exporter.kill()
   await said('node-2', 'hostPortInUse', false)
 })
 
-test('a strict reverse-path filter on a second card, and larger packets than the other node takes', async () => {
+test('the speaker reports a strict reverse-path filter on a second interface and an MTU mismatch, and its commands fix both', async () => {
   await commandsMend('node-1', ['reversePathFilter', 'mtuDiffers'])
 })
 
-test('the speaker reports the BGP connection of another process, and not its listener', async (context) => {
+test("the speaker reports another process's connection to a BGP peer, but not its listener on port 179", async (context) => {
   const peerAddress = '192.168.1.11'
   const listener = runOnNode(
     'node-1',
@@ -116,7 +119,7 @@ test('the speaker reports the BGP connection of another process, and not its lis
   await said('node-2', 'bgpSessionConflict', false)
 })
 
-test('an interface that no node has; pools in the wrong network', async () => {
+test('the speaker reports a missing interface and pools that are in the wrong network for their protocol', async () => {
   assert.match(await said('node-2', 'interfaceMissing', true), /eth7, which this node lacks; it has eth0$/)
   assert.match(await said('node-2', 'poolOutsideNetworks', true), /^pool lan /)
   assert.match(await said('node-2', 'poolInsideNetwork', true), /^pool routed /)
@@ -128,7 +131,7 @@ test('an interface that no node has; pools in the wrong network', async () => {
   for (const code of ['interfaceMissing', 'poolOutsideNetworks', 'poolInsideNetwork']) await said('node-2', code, false)
 })
 
-test('the port of the watch is closed, then that of the ring as well', async () => {
+test('the speaker reports a blocked BFD mesh port, and then a blocked memberlist port', async () => {
   onNode('node-2', `nft '${WALL.replaceAll('7946', '7947')}'`)
   assert.match(await said('node-2', 'speakerUnwatched', true), /from node-1, .* open port 7947\/UDP/)
   onNode('node-2', `nft '${WALL.replace('wall', 'second')}'`)

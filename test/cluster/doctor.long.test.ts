@@ -2,11 +2,9 @@
 import { test } from 'node:test'
 import { runTestsWithHosts } from './with-hosts.ts'
 
-test('what is wrong in a cluster, and what mends it (doctor-cases.ts, in a namespace)', () =>
-  runTestsWithHosts('doctor-cases.ts'))
+test('doctor detects cluster problems and prints commands that fix them', () => runTestsWithHosts('doctor-cases.ts'))
 
-test('what is wrong with nodes, and what mends it (doctor-nodes-cases.ts, in namespaces)', () =>
+test('speakers detect node problems and report commands that fix them', () =>
   runTestsWithHosts('doctor-nodes-cases.ts'))
 
-test('what speakers hear on a link reaches people (look-cases.ts, in namespaces)', () =>
-  runTestsWithHosts('look-cases.ts'))
+test('L2 probe results of the speakers are reported to users', () => runTestsWithHosts('look-cases.ts'))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `kubectl metallb drain` as a user runs it, with kubectl, a real API server and two speakers. The tests are one story.
- * speaker-ring.test.ts runs this file in namespaces.
+ * Runs `kubectl metallb drain` as a user would, with kubectl, a real API server and two speakers. The tests depend on
+ * each other and run in order. speaker-ring.test.ts runs this file in network namespaces.
  */
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
@@ -21,7 +21,9 @@ import { NODES, RingScene } from './speaker-ring-scene.ts'
 
 const SCRIPT = join(import.meta.dirname, '../../bin/kubectl-metallb')
 const METALLB = join(import.meta.dirname, '../../bin/metallb')
-/** The client asks every 5 ms. After a crash, it takes 400 ms before anybody else answers. */
+/**
+ * Maximum outage in milliseconds. The client probes every 5 ms; after a crash, another node needs 400 ms to take over.
+ */
 const NO_GAP_MS = 300
 const EXAMPLE = join(import.meta.dirname, '../../examples/failover-test')
 const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'
@@ -51,7 +53,7 @@ after(async () => {
   await scene.close()
 })
 
-/** On both nodes something accepts connections to the address, as Pods behind kube-proxy do. */
+/** Starts a TCP server for the address on a node, as a substitute for Pods behind kube-proxy. */
 async function serveOn(node: string, address: string): Promise<void> {
   const within = ['netns', 'exec', node]
   ip(...within, 'sysctl', '-qw', 'net.ipv4.conf.all.arp_ignore=1')
@@ -63,8 +65,8 @@ async function serveOn(node: string, address: string): Promise<void> {
 }
 
 /**
- * kubectl where there are no kubelets: `exec` runs on the client's host, whatever the Pod. All else is done with the
- * rights of the example's Job, unless `isAdministrator`.
+ * Writes a kubectl wrapper for a cluster without kubelets and returns its directory. `exec` runs on the client host,
+ * whichever Pod is named. Other commands use the permissions of the example's Job, unless `isAdministrator` is set.
  */
 function kubectlDirectory(isAdministrator: boolean): string {
   const directory = scratchDirectory('kubectl')
@@ -89,7 +91,7 @@ async function metallb(...args: readonly string[]): Promise<{ status: number | n
   return { status: child.exitCode, out, err }
 }
 
-test('drain: the other node answers before this one stops, and the user reads what moved where', async () => {
+test('drain hands the address to the other node before the drained node stops announcing, and prints what moved where', async () => {
   drainedAtMs = monotonicMs()
   const { status, out, err } = await metallb('drain', 'node-1', '--reason', 'new kernel')
   assert.match(out, /\nnode node-1 is drained \(new kernel, [\d:TZ-]+\) and announces nothing\n/, err)
@@ -98,22 +100,27 @@ test('drain: the other node answers before this one stops, and the user reads wh
   await prober.settled(scene.macOf('node-2'))
 })
 
-test('undrain: it takes its address back', async () => {
+test('undrain moves the address back to the node without an outage', async () => {
   const { status, out } = await metallb('undrain', 'node-1')
   assert.deepEqual([status, out], [0, 'node-1 announces again\n'])
   await prober.settled(scene.macOf('node-1'))
   const [address = ''] = prober.ips
   const gapMs = prober.record.longestSilenceMs(address, { fromMs: drainedAtMs, toMs: monotonicMs() - 100 })
-  assert.ok(gapMs <= NO_GAP_MS, `nobody answered for ${gapMs} ms`)
+  assert.ok(gapMs <= NO_GAP_MS, `no node replied for ${gapMs} ms`)
 })
 
 const waits = (state: unknown) => JSON.stringify(state ?? {}).includes('kubectl metallb settle node-1')
 
-test('settle: a node that comes back leaves its address to the other node until the user says so', async () => {
+test('with manual failback, a restarted node takes its address back only after the failback command', async () => {
   await scene.on('node-1').kill()
   await prober.settled(scene.macOf('node-2'))
   await scene.start('node-1', MANUAL)
-  await observed(scene.server.client, { path: STATES, name: 'speaker-node-1' }, waits, 'node-1 says that it waits')
+  await observed(
+    scene.server.client,
+    { path: STATES, name: 'speaker-node-1' },
+    waits,
+    'node-1 reports a pending failback',
+  )
   await prober.settled(scene.macOf('node-2'))
   const { status, out, err } = await metallb('settle', 'node-1')
   assert.deepEqual([status, out], [0, 'node-1 is settled, and answers for its own addresses\n'], err)
@@ -122,7 +129,9 @@ test('settle: a node that comes back leaves its address to the other node until 
   await scene.statusNames('web', 'node-1')
 })
 
-/** A Pod of a tenant, who labels it as our speakers are. It comes before them in every list, and must not be the client. */
+/**
+ * Creates a tenant Pod with the labels of a speaker. It sorts first in every list and must not be chosen as the client.
+ */
 async function addImpostor(): Promise<void> {
   const metadata = { name: 'impostor', namespace: 'default', labels: { app: 'metallb', component: 'speaker' } }
   const spec = { nodeName: 'node-0', containers: [{ name: 'speaker', image: 'none' }] }
@@ -131,7 +140,10 @@ async function addImpostor(): Promise<void> {
   await scene.server.client.patchStatus(pod, { phase: 'Running' })
 }
 
-/** The role `edit` lets a tenant write events about Nodes: here, that nothing is left, for each second of the next minute. */
+/**
+ * Forges a nodeDrained event for each second of the next minute. The `edit` role lets a tenant write events about
+ * Nodes.
+ */
 async function forgeEvents(node: string): Promise<void> {
   for (let second = 0; second < 60; second++) {
     const lastTimestamp = `${new Date(Date.now() + second * 1000).toISOString().slice(0, 19)}Z`
@@ -148,7 +160,7 @@ async function forgeEvents(node: string): Promise<void> {
   }
 }
 
-test('failover-test: a third node connects all the time while the address moves there and back', async () => {
+test('failover-test connects continuously from a third node while the address moves away and back', async () => {
   const [address = ''] = prober.ips
   for (const node of NODES) await serveOn(node, address)
   await addImpostor()
@@ -161,7 +173,7 @@ test('failover-test: a third node connects all the time while the address moves 
   assert.equal(metadata.annotations?.['metallb.io/drain'], undefined)
 })
 
-test('drain: what no other node can announce stays, and the exit status says so', async () => {
+test('drain keeps announcing an address that no other node can announce, and exits with status 1', async () => {
   const local = await scene.serve('local', 'node-1')
   await apply(scene.server.client, [
     service('local', { externalTrafficPolicy: 'Local' }),
@@ -176,7 +188,7 @@ test('drain: what no other node can announce stays, and the exit status says so'
   assert.equal(status, 1)
 })
 
-test('mistakes are named, and change nothing', async () => {
+test('the plugin rejects an unknown node, a missing argument and an unknown command', async () => {
   const { status, err } = await metallb('drain', 'node-9')
   assert.equal(status, 2)
   assert.match(err, /no speaker of a node node-9 reports to namespace metallb-system\. See kubectl get nodes/)

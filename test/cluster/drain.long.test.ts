@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `kubectl drain` with the chart installed, against a real API server, controller manager and scheduler. There are no
- * kubelets: the test marks scheduled Pods as ready, and removes evicted ones.
+ * Tests `kubectl drain` with the chart installed, against a real API server, controller manager and scheduler. There
+ * are no kubelets: the test marks scheduled Pods as ready and removes evicted ones.
  */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
@@ -89,18 +89,18 @@ async function allowsOneDisruption(): Promise<true | undefined> {
 
 const drain = (timeoutMs = TIMEOUT_MS) => kubectl('drain', 'a', '--ignore-daemonsets', `--timeout=${timeoutMs}ms`)
 
-test('kubectl drain: the only node of a cluster is drained with the default values', async () => {
+test('kubectl drain succeeds on a single-node cluster with the default chart values', async () => {
   await install()
   assert.match(await drain(), /node\/a drained/)
 })
 
-test('kubectl drain: the only one of three nodes that may run controllers is drained', async () => {
+test('kubectl drain succeeds on the only one of three nodes that may run controllers', async () => {
   await Promise.all(['b', 'c'].map(addNode))
   await install(ONLY_ON_A)
   assert.match(await drain(), /node\/a drained/)
 })
 
-test('kubectl drain: podDisruptionBudget.enabled blocks that drain, as the guide says', async () => {
+test('kubectl drain of the only controller node is blocked when podDisruptionBudget.enabled is set, as documented', async () => {
   await install(ONLY_ON_A, 'podDisruptionBudget.enabled=true')
   await until(allowsOneDisruption, () => 'the PodDisruptionBudget does not allow a disruption', TIMEOUT_MS)
   await assert.rejects(drain(3000), /would violate the pod's disruption budget/)

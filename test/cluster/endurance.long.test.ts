@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What takes half a minute, side by side: an API server that refuses everything for so long, and the short soak. */
+/** Runs the 30 s tests concurrently: an API server that fails every request for that long, and the short soak test. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
@@ -20,13 +20,14 @@ import { agree, play } from './source-story.ts'
 const OUTAGE_MS = 30_000
 const EVENTS = '/api/v1/namespaces/default/events?fieldSelector=reason%3DIPAllocated'
 const SOAK = join(import.meta.dirname, '../bench-cluster')
-/** The last pause and a list take 3 s. Who waits for the pause after that needs 15 s and more. */
+/** The last backoff and a relist take 3 s. An informer that waited for one more backoff would need 15 s or more. */
 const FOLLOWED_MS = 10_000
-/** The Lease is asked for within a second; then there are lists, and a write for each. */
+/** The controller requests the Lease within a second, then relists and writes each Service. */
 const SERVED_MS = 10_000
 /**
- * Requests in 30 s. The Lease is asked for once a second. Lists and watches pause as those of a source. Writes try again
- * for 3 s, while their sender is sure of the Lease, after 10 ms and then twice as long each time.
+ * Maximum number of requests in 30 s. The Lease is requested once per second. Lists and watches back off like any
+ * informer. Writes are retried for 3 s, while the controller still holds the Lease, with a backoff that doubles from 10
+ * ms.
  */
 const MOST = { lease: 31, read: 8, write: 12 }
 const OF_NOBODY = { loadBalancerClass: 'example.com/nobody' }
@@ -36,7 +37,7 @@ const OUTAGES: readonly Outage[] = [
   { name: '429 with Retry-After', status: 429, headers: { 'Retry-After': '1' }, range: '192.0.2.11-192.0.2.15' },
 ]
 
-/** Of the controller that goes through it. */
+/** Returns the namespace of the controller that is exposed to this outage. */
 const homeOf = ({ status }: Outage) => `metallb-${status}`
 
 let server: ApiServer
@@ -59,7 +60,7 @@ async function openProxy(): Promise<FlakyProxy> {
   return proxy
 }
 
-/** Refuses everything for 30 s, during which `meanwhile` happens; answers with what was asked. */
+/** Fails every request for 30 s and runs `duringOutage` in that time. Returns the requests that were received. */
 async function refuse(
   proxy: FlakyProxy,
   { status, headers }: Outage,
@@ -76,19 +77,20 @@ async function refuse(
   return asked
 }
 
-describe('30 s', { concurrency: true }, () => {
+describe('API server outages and Service churn of 30 s', { concurrency: true }, () => {
   for (const outage of OUTAGES) {
     for (const [jitter, random] of [
       ['short', 0],
       ['long', 0.999],
     ] as const) {
-      test(`of ${outage.name}, to a source whose jitter makes pauses ${jitter}`, (context) =>
+      test(`an informer with ${jitter} jitter backs off during an outage with HTTP ${outage.name} and resyncs promptly`, (context) =>
         followThrough(outage, { jitter, random, diagnose: (said) => context.diagnostic(said) }))
     }
-    test(`of ${outage.name}, to a controller`, (context) => leadThrough(outage, (said) => context.diagnostic(said)))
+    test(`the controller backs off during an outage with HTTP ${outage.name}, keeps its allocations and recovers promptly`, (context) =>
+      leadThrough(outage, (said) => context.diagnostic(said)))
   }
 
-  test('of churn: nothing grows, no address is held twice or lost', async (context) => {
+  test('30 s of Service churn cause no resource growth and no duplicate or lost address', async (context) => {
     const env = { ...process.env, SOAK_SECONDS: '30' }
     const command = [process.execPath, join(SOAK, 'soak.ts')]
     const { stdout } = await promisify(execFile)(join(SOAK, 'alone'), command, { env }).catch((error: unknown) =>
@@ -101,8 +103,9 @@ describe('30 s', { concurrency: true }, () => {
 type Jitter = Readonly<{ jitter: string; random: number; diagnose: (said: string) => void }>
 
 /**
- * Between the two ends of the jitter lies every other. Pauses double from 0.25 or 0.5 s on, up to 15 or 30 s: six or seven
- * questions fit into 30 s, and the pause under way then ends 0.8 to 2.5 s later.
+ * Tests an informer at one extreme of the jitter; all other values lie between the two. The backoff doubles from 0.25
+ * or 0.5 s up to 15 or 30 s, so six or seven requests fit into 30 s and the last backoff ends 0.8 to 2.5 s after the
+ * outage.
  */
 async function followThrough(outage: Outage, { jitter, random, diagnose }: Jitter): Promise<void> {
   const proxy = await openProxy()
@@ -118,14 +121,14 @@ async function followThrough(outage: Outage, { jitter, random, diagnose }: Jitte
     assert.ok(asked.length >= 5 && asked.length <= 7, `${asked.length} requests`)
     await agree(server, listener)
     const tookMs = performance.now() - sinceMs
-    diagnose(`${asked.length} requests; ${(tookMs / 1000).toFixed(1)} s after the end all is known`)
+    diagnose(`${asked.length} requests; resynced ${(tookMs / 1000).toFixed(1)} s after the outage`)
     assert.ok(tookMs <= FOLLOWED_MS, `${tookMs} ms`)
   })
 }
 
 /**
- * Its class, namespace and Lease are its own: there are two such controllers in this cluster. The Lease runs out
- * meanwhile; who gets it back looks at everything anew and waits for no pause.
+ * Tests a controller with its own class, namespace and Lease, because two of them run in this cluster. The Lease
+ * expires during the outage. On reacquiring it, the controller relists everything without waiting for a backoff.
  */
 async function leadThrough(outage: Outage, diagnose: (said: string) => void): Promise<void> {
   const [home, loadBalancerClass] = [homeOf(outage), `example.com/outage-${outage.status}`]
@@ -142,7 +145,10 @@ async function leadThrough(outage: Outage, diagnose: (said: string) => void): Pr
   const nameOf = (number: number) => ours(number).metadata.name
   for (const number of [1, 2, 3]) await server.client.create(ours(number))
   const held = await Promise.all([1, 2, 3].map((number) => addressOf(server, nameOf(number))))
-  await observedAll(server.client, EVENTS, { holds: saysOnce([1, 2, 3].map(nameOf)), what: 'all three are told' })
+  await observedAll(server.client, EVENTS, {
+    holds: saysOnce([1, 2, 3].map(nameOf)),
+    what: 'all three Services have an event',
+  })
   const asked = await refuse(proxy, outage, async () => {
     await server.client.delete(ours(2))
     for (const number of [4, 5]) await server.client.create(ours(number))
@@ -151,22 +157,26 @@ async function leadThrough(outage: Outage, diagnose: (said: string) => void): Pr
   const later = await Promise.all([1, 3, 4, 5].map((number) => addressOf(server, nameOf(number))))
   const tookMs = performance.now() - sinceMs
   const counts = countsOf(asked.map((request) => request.split('?')[0] ?? ''))
-  diagnose(`${asked.length} requests; served ${(tookMs / 1000).toFixed(1)} s after the end`)
-  await sleep(1500) // what it might do twice is done by then
+  diagnose(`${asked.length} requests; addresses assigned ${(tookMs / 1000).toFixed(1)} s after the outage`)
+  await sleep(1500) // Any duplicate write would have happened by now.
   assert.equal(await controller.stop(), 0)
   for (const [request, count] of counts) {
     const kind = request.includes('/leases') ? 'lease' : request.startsWith('GET ') ? 'read' : 'write'
-    const waiting = request.startsWith('POST ') ? held.length : 1 // Events of all Services go to one path
+    const waiting = request.startsWith('POST ') ? held.length : 1 // The Events of all Services are posted to one path.
     assert.ok(count <= MOST[kind] * waiting, `${count} times ${request}`)
   }
   assert.ok(tookMs <= SERVED_MS, `${tookMs} ms`)
-  assert.deepEqual(later.slice(0, 2), [held[0], held[2]], 'who had an address keeps it')
-  assert.equal(new Set(later).size, 4, `an address is held twice: ${later.join(' ')}`)
-  const events = { holds: saysOnce([1, 2, 3, 4, 5].map(nameOf)), what: 'each is told once', deadlineMs: 1000 }
+  assert.deepEqual(later.slice(0, 2), [held[0], held[2]], 'Services that had an address keep it')
+  assert.equal(new Set(later).size, 4, `an address is assigned twice: ${later.join(' ')}`)
+  const events = {
+    holds: saysOnce([1, 2, 3, 4, 5].map(nameOf)),
+    what: 'each Service has exactly one event',
+    deadlineMs: 1000,
+  }
   await observedAll(server.client, EVENTS, events)
 }
 
-/** Whether there is one Event about each of them, said once. */
+/** Returns a predicate that checks that each of these Services has exactly one Event, with a count of 1. */
 function saysOnce(names: readonly string[]): (events: Objects) => boolean {
   return (events) => {
     const told = [...events.values()]

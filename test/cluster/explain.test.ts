@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `kubectl metallb status` and `explain` as users run them, with kubectl and a real API server. There is no kubelet, so
- * `kubectl exec` runs the command here. The tests are one story: each command that is printed is carried out.
+ * Runs `kubectl metallb status` and `explain` as users would, with kubectl and a real API server. There is no kubelet,
+ * so `kubectl exec` runs the command locally. The tests run in order, and each suggested command is executed.
  */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -18,7 +18,7 @@ import { type ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
 import { addressOf, rightsIn, startLeader } from './controller-stage.ts'
 
 const SCRIPT = join(import.meta.dirname, '../../bin/kubectl-metallb')
-/** Instead of the speed that docs/performance.md promises, one that a busy machine can keep. */
+/** A time limit that a busy machine can meet, in place of the figure in docs/performance.md. */
 const PATIENCE_MS = 5000
 let server: ApiServer
 let controller: ClusterProgram | undefined
@@ -67,18 +67,25 @@ async function run(
 }
 
 const asking = (name: string, annotations: Record<string, string>) => service(name, {}, { annotations })
-/** What is wrong, the Service that has no address for it, and what `explain` says. */
+/**
+ * Each case has the problem, the Service that stays without an address because of it, and the expected `explain`
+ * output.
+ */
 const STORY: [string, Manifest, RegExp][] = [
-  ['no pool', service('first'), /no IPAddressPool is configured/],
+  ['there is no pool', service('first'), /no IPAddressPool is configured/],
   [
-    'no such pool',
+    'the requested pool does not exist',
     asking('second', { 'metallb.io/address-pool': 'frist' }),
     /unknown pool "frist"; did you mean first\?/,
   ],
-  ['no such address', asking('third', { 'metallb.io/loadBalancerIPs': '203.0.113.7' }), /no pool holds 203\.0\.113\.7/],
+  [
+    'the requested address is in no pool',
+    asking('third', { 'metallb.io/loadBalancerIPs': '203.0.113.7' }),
+    /no pool holds 203\.0\.113\.7/,
+  ],
 ]
 for (const [name, wrong, why] of STORY) {
-  test(`${name}: explain prints why, and a command that mends it`, async () => {
+  test(`explain prints the reason and a working fix when ${name}`, async () => {
     await server.client.create(wrong)
     const about = ['explain', 'service', `default/${wrong.metadata.name}`]
     const { status, out, err } = await run(SCRIPT, ...about)
@@ -91,7 +98,7 @@ for (const [name, wrong, why] of STORY) {
   })
 }
 
-test('explain takes a Service as kubectl does; version and peers answer', async () => {
+test("explain accepts kubectl's ways of naming a Service, and the version and peers commands respond", async () => {
   for (const typed of ['svc first', 'service/first -n default', 'services first -ndefault']) {
     const { out, err } = await run(SCRIPT, 'explain', ...typed.split(' '))
     assert.match(out, /^service \S*first: it has 192/, err)
@@ -101,7 +108,7 @@ test('explain takes a Service as kubectl does; version and peers answer', async 
   assert.match((await run(SCRIPT, 'peers')).out, /^No node has a BGP session/)
 })
 
-test('check judges a file together with the cluster', async () => {
+test('check validates a manifest file against the live cluster', async () => {
   const file = join(dirname(server.kubeconfig), 'change.json')
   const checked = async (object: Manifest) => {
     writeFileSync(file, JSON.stringify(object))
@@ -117,7 +124,7 @@ test('check judges a file together with the cluster', async () => {
   assert.match(await checked(asking('a', { 'metallb.io/address-pool': 'first' })), /^0 [^\n]*no problem[^\n]*\n$/i)
 })
 
-test('a terminal obeys nothing that a tenant writes', async () => {
+test('explain, status and doctor escape terminal control characters in tenant input', async () => {
   const pool = 'x\u001b]0;OWNED\u0007\u009b2J\r\u202e'
   const hostile = asking('hostile', { 'metallb.io/address-pool': pool })
   await server.client.create(hostile)
@@ -129,7 +136,7 @@ test('a terminal obeys nothing that a tenant writes', async () => {
   await server.client.delete(hostile)
 })
 
-test('status: who leads, and what needs attention', async () => {
+test('status shows the leader, pool usage and configuration errors', async () => {
   await apply(server.client, [metallb('IPAddressPool', 'wrong', { addresses: ['192.168.1.240-192.168.1.241'] })])
   const startMs = performance.now()
   const { status, out } = await run(SCRIPT, 'status', '-n', 'metallb-system')
@@ -140,7 +147,7 @@ test('status: who leads, and what needs attention', async () => {
   assert.equal(status, 1)
 })
 
-test('a Service that several clusters share: explain and status say who gets the traffic, and why', async () => {
+test('explain and status show which cluster gets the traffic of a GlobalService, and why', async () => {
   const shared = {
     apiVersion: 'fleet.metallb.io/v1alpha1',
     kind: 'GlobalService',
@@ -160,7 +167,7 @@ test('a Service that several clusters share: explain and status say who gets the
   assert.match(out, /\n {2}default\/shared served by b: b serves, as a is drained\n/)
 })
 
-test('without a leader in the namespace, it says where to look', async () => {
+test('status suggests where to look when no controller leads in the namespace', async () => {
   const { status, err } = await run(SCRIPT, 'status', '--namespace=default')
   assert.equal(status, 2)
   assert.match(err, /no controller leads in namespace default\. See kubectl get pods --namespace default, or name/)

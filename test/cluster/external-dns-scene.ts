@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A company's DNS server, BIND, which takes dynamic updates (RFC 2136), and the ExternalDNS of each cluster that sends them. */
+/**
+ * Runs BIND as a corporate DNS server that accepts dynamic updates (RFC 2136), and the ExternalDNS instances that send
+ * them.
+ */
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { Resolver } from 'node:dns/promises'
@@ -14,7 +17,7 @@ import { until } from '../../lab/wait.ts'
 const BUILD = join(import.meta.dirname, '../../tools/build-external-dns')
 const ZONE = 'example.com'
 const KEY = 'external-dns'
-/** BIND listens only on addresses that an interface has. */
+/** BIND listens only on addresses that are assigned to an interface. */
 const ADDRESS = '127.0.0.1'
 const PORT = 15_353
 const PATIENCE_MS = 30_000
@@ -22,7 +25,7 @@ const POLL_MS = 100
 
 const run = promisify(execFile)
 
-/** The directory with ExternalDNS, and with the definition of DNSEndpoints. */
+/** Builds ExternalDNS and returns the directory that contains the binary and the DNSEndpoint CRD. */
 export async function builtExternalDns(): Promise<string> {
   return (await run(BUILD, { maxBuffer: 1 << 24 })).stdout.trim()
 }
@@ -31,7 +34,7 @@ export class DnsServer {
   readonly #secret = randomBytes(32).toString('base64')
   readonly #resolver = new Resolver({ timeout: 1000, tries: 3 })
   readonly #server: Child
-  /** What is wrong with answers to those who ask all the time. */
+  /** One entry for each time that a monitored hostname resolved to no address. */
   readonly gaps: string[] = []
   #isWatching = false
 
@@ -56,7 +59,7 @@ zone "${ZONE}" {
     this.#server = new Child('named', ['named', '-g', '-n', '1', '-c', file], join(directory, 'log'))
   }
 
-  /** An ExternalDNS that writes here, for the cluster of this kubeconfig. `port` is for its metrics. */
+  /** Starts an ExternalDNS that updates this server from the cluster of the kubeconfig. `port` is its metrics port. */
   externalDns(program: string, { kubeconfig, port, flags }: ExternalDnsPlan): Child {
     const common = {
       kubeconfig,
@@ -75,24 +78,28 @@ zone "${ZONE}" {
     return new Child('external-dns', [program, ...all], join(scratchDirectory('external-dns'), 'log'))
   }
 
-  /** What `dig` prints for the addresses of this name. */
+  /** Returns the addresses that `dig` prints for a hostname, sorted and separated by spaces. */
   async dig(name: string, type = 'A'): Promise<string> {
     const asked = ['+short', '+tries=3', '-p', String(PORT), `@${ADDRESS}`, name, type]
     const { stdout } = await run('dig', asked, { env: { PATH: SEARCH_PATH } })
     return stdout.trim().split('\n').toSorted().join(' ')
   }
 
-  /** Waits until the name has these addresses. */
+  /** Waits until the hostname resolves to exactly these addresses. */
   async answers(name: string, expected: string): Promise<void> {
     let last = ''
     const probe = async () => {
       last = (await this.#ask(name)).join(' ')
       return last === expected || undefined
     }
-    await until(probe, () => `${name} has "${last}" and not "${expected}"; ${this.#server.lastWords()}`, PATIENCE_MS)
+    await until(
+      probe,
+      () => `${name} resolves to "${last}", expected "${expected}"; ${this.#server.lastWords()}`,
+      PATIENCE_MS,
+    )
   }
 
-  /** From now on, `gaps` gets all times when the name has no address. */
+  /** Starts polling the hostname, and adds an entry to `gaps` whenever it has no address. */
   watch(name: string): void {
     this.#isWatching = true
     const look = async () => {

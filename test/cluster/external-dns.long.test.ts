@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Two clusters whose names stand in a company's DNS server: the real ExternalDNS of each cluster writes them into BIND. */
+/**
+ * Tests multi-cluster DNS with a corporate DNS server: a real ExternalDNS in each of two clusters writes the records to
+ * BIND.
+ */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -28,7 +31,7 @@ const ENDPOINTS = '/apis/externaldns.k8s.io/v1alpha1/namespaces/default/dnsendpo
 const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
 const PORT = 18_080
 const CONDITION = ['status', 'conditions', 0] as const
-/** As the guide says it. */
+/** The ExternalDNS flags, read from the guide. */
 const [, FLAGS = ''] =
   /```\n(--source=crd\n[^]*?)\n```/.exec(readFileSync(join(ROOT, 'docs/guides/one-name.md'), 'utf8')) ?? []
 
@@ -41,7 +44,7 @@ const RIGHTS = [
 
 class Cluster {
   readonly name: string
-  /** Of its Service. */
+  /** IPv4 address of the cluster's Service. */
   readonly address: string
   readonly server: ApiServer
   #app: Server | undefined
@@ -54,7 +57,7 @@ class Cluster {
     this.server = server
   }
 
-  /** Nobody answers there. */
+  /** IPv6 address of the cluster's Service. Nothing listens on it. */
   get address6(): string {
     return `2001:db8::${this.name}`
   }
@@ -74,7 +77,7 @@ class Cluster {
       endpointSlice('shop', ['node']),
     ])
     await createNode(this.client, 'node', { address: this.address })
-    // As the controller does it, which does not run here.
+    // Write the status in place of the controller, which does not run here.
     await this.client.patchStatus(shop, { loadBalancer: { ingress: [{ ip: this.address }, { ip: this.address6 }] } })
   }
 
@@ -97,7 +100,7 @@ class Cluster {
     await this.answer(true)
   }
 
-  /** Whether clients get an answer from the Service. */
+  /** Starts or stops the HTTP server behind the Service. */
   async answer(does: boolean): Promise<void> {
     this.#app?.close()
     this.#app?.closeAllConnections()
@@ -106,7 +109,7 @@ class Cluster {
     await once(this.#app, 'listening')
   }
 
-  /** All of it is gone at once. */
+  /** Kills all processes of the cluster at once. */
   async lose(): Promise<void> {
     await Promise.all([this.answer(false), this.#fleet?.kill(), this.#externalDns?.end(), this.server.kill()])
   }
@@ -158,7 +161,7 @@ function both(): [Cluster, Cluster] {
   return [a, b]
 }
 
-/** The name has the address of this cluster, and no other one. */
+/** Waits until the hostname resolves to the address of this cluster only. */
 async function leadsTo({ address }: Cluster): Promise<void> {
   try {
     await dns.answers(NAME, address)
@@ -180,20 +183,20 @@ async function written(by: Cluster): Promise<Manifest | undefined> {
       one.client,
       place,
       (found) => (found !== undefined) === (one === by),
-      `${by.name} writes, ${one.name}`,
+      `only ${by.name} has the DNSEndpoint (checking ${one.name})`,
     )
   }
-  return await observed(by.client, place, (found) => found !== undefined, 'the DNSEndpoint')
+  return await observed(by.client, place, (found) => found !== undefined, 'the DNSEndpoint exists')
 }
 
-test('the name has the address of the cluster that serves, and moves with it', async () => {
+test('ExternalDNS publishes the address of the active cluster and follows a failover', async () => {
   const [first, second] = both()
   for (const { client } of both()) await client.apply(globalService([NAME, WILDCARD]))
   await leadsTo(first)
   dns.watch(NAME)
   const endpoint = await written(first)
   const { metadata } = await first.client.get(`${GLOBAL}/shop`)
-  // So Kubernetes deletes it with the GlobalService.
+  // The owner reference makes Kubernetes delete the DNSEndpoint with the GlobalService.
   assert.equal(fieldAt(endpoint, 'metadata', 'ownerReferences', 0, 'uid'), metadata.uid)
   assert.equal(await dns.dig(NAME), first.address)
   assert.equal(await dns.dig(NAME, 'AAAA'), first.address6)
@@ -204,7 +207,7 @@ test('the name has the address of the cluster that serves, and moves with it', a
   await leadsTo(first)
 })
 
-test('when the cluster that writes is lost, the other one writes, and gives that back', async () => {
+test('the other cluster takes over the DNSEndpoint when its writer is lost, and hands it back on recovery', async () => {
   const [first, second] = both()
   await first.lose()
   await leadsTo(second)
@@ -214,14 +217,14 @@ test('when the cluster that writes is lost, the other one writes, and gives that
   await leadsTo(first)
 })
 
-/** Waits until the condition Ready has this reason, and returns its message. */
+/** Waits until the Ready condition has this reason, and returns its message. */
 async function reason({ client }: Cluster, expected: string): Promise<string> {
   const holds = (one: Manifest | undefined) => fieldAt(one, ...CONDITION, 'reason') === expected
   const object = await observed(client, { path: GLOBAL, name: 'shop' }, holds, expected)
   return String(fieldAt(object, ...CONDITION, 'message'))
 }
 
-test('what keeps the name from being right stands in the status', async () => {
+test('the GlobalService status reports duplicate and ignored hostname annotations and a missing DNSEndpoint CRD', async () => {
   const [first, second] = both()
   const annotate = async (annotations: object) => {
     const body = { metadata: { annotations } }
@@ -239,7 +242,7 @@ test('what keeps the name from being right stands in the status', async () => {
   await reason(first, 'Ready')
   const definition = { path: DEFINITIONS, name: 'dnsendpoints.externaldns.k8s.io' }
   await second.client.request('DELETE', `${definition.path}/${definition.name}`)
-  await observed(second.client, definition, (found) => found === undefined, 'the definition is gone')
+  await observed(second.client, definition, (found) => found === undefined, 'the CRD is deleted')
   await second.client.apply(globalService([NAME]))
   assert.match(
     await reason(second, 'dnsEndpointNotWritten'),
@@ -247,6 +250,6 @@ test('what keeps the name from being right stands in the status', async () => {
   )
 })
 
-test('all this time, the name had an address', () => {
+test('the hostname resolved to an address throughout all ExternalDNS failovers', () => {
   assert.deepEqual(dns.gaps, [])
 })

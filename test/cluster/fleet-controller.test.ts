@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb fleet-controller` in two clusters, each with an API server of its own, that share one address. */
+/** Tests `metallb fleet-controller` in two clusters that have separate API servers and share one address. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer, request, type Server } from 'node:http'
@@ -30,7 +30,7 @@ const LEASE = '/apis/coordination.k8s.io/v1/namespaces/metallb-system/leases/met
 const GLOBAL = '/apis/fleet.metallb.io/v1alpha1/namespaces/default/globalservices'
 
 type Cluster = { readonly name: string; readonly server: ApiServer; program: ClusterProgram }
-/** In its own cluster, and in the others. */
+/** Service accounts of the fleet controller in its local cluster and in remote clusters. */
 const [ACCOUNT, READER] = ['fleet', 'metallb-fleet-reader'] as const
 const RIGHTS = readManifests(join(import.meta.dirname, '../../deploy/manifests/fleet/fleet.yaml')).filter(
   ({ kind }) => {
@@ -38,12 +38,12 @@ const RIGHTS = readManifests(join(import.meta.dirname, '../../deploy/manifests/f
   },
 )
 const NODES = ['127.0.0.2', '127.0.0.3']
-/** No cluster may name loopback addresses unless its administrator says so. */
+/** A cluster may publish loopback addresses only if the administrator allows them explicitly. */
 const NETWORKS = '--cluster-networks=a=127.0.0.2/32,b=127.0.0.3/32'
-/** The other clusters are read each second. */
+/** Long enough for several evaluations, because remote clusters are polled every second. */
 const SEVERAL_DECISIONS_MS = 2500
 const SHARED = { 'fleet.metallb.io/shared': 'true' }
-/** Of the Service `web` in all clusters, and of the balancer in front of them. */
+/** Ports of the Service `web` in all clusters, and of the balancer in front of them. */
 const [WEB_PORT, BALANCER_PORT] = [28_480, 28_481]
 const BALANCER = {
   directory: scratchDirectory('balancer'),
@@ -60,7 +60,7 @@ function cluster(name: string): Cluster {
   return found
 }
 
-/** What others need to read this cluster. */
+/** Builds the Secret with which other clusters read this cluster. */
 function secretFor(
   { name, server }: Pick<Cluster, 'name' | 'server'>,
   token: string = server.tokenFor(READER),
@@ -78,12 +78,15 @@ function globalService(spec: object): Manifest {
   }
 }
 
-/** The clusters in this order; the first that can serve gets the traffic. */
+/** Builds a GlobalService with the clusters in this order. The first one that can serve gets the traffic. */
 const failover = (...names: readonly string[]) => {
   return globalService({ clusters: names.map((name) => ({ name })), policy: 'failover' })
 }
 
-/** Node ports are reached at an address of this machine, which is the node's. */
+/**
+ * Installs CRDs, RBAC, the shared pool, a Service and a Node. The Node has a local address, so its node ports are
+ * reachable.
+ */
 async function furnish(client: ApiClient, node: string): Promise<void> {
   await applyCrds(client)
   await apply(client, [namespace(), ...RIGHTS])
@@ -96,7 +99,7 @@ async function furnish(client: ApiClient, node: string): Promise<void> {
     endpointSlice('demo', ['n1']),
   ])
   await createNode(client, 'n1', { address: node })
-  // As the controller does it, which does not run here.
+  // Write the status in place of the controller, which does not run here.
   await client.patchStatus(service('demo'), { loadBalancer: { ingress: [{ ip: ADDRESS }] } })
 }
 
@@ -133,12 +136,12 @@ after(async () => {
   await Promise.all(clusters.map(({ server }) => server.stop()))
 })
 
-/** Waits until the GlobalService in this cluster says so. */
+/** Waits until the GlobalService in this cluster has the given status message, and returns the status. */
 async function says(name: string, message: string): Promise<unknown> {
   const { server, program } = cluster(name)
   const holds = (one: Manifest | undefined) => fieldAt(one, 'status', 'message') === message
   try {
-    const object = await observed(server.client, { path: GLOBAL, name: 'demo' }, holds, `${name} says "${message}"`)
+    const object = await observed(server.client, { path: GLOBAL, name: 'demo' }, holds, `${name} reports "${message}"`)
     return fieldAt(object, 'status')
   } catch (thrown) {
     throw new Error(`${String(thrown)}\n${program.lastWords()}`, { cause: thrown })
@@ -156,12 +159,17 @@ function isProbed(one: Manifest | undefined): boolean {
   return Array.isArray(places) && places.length === 1 && [members].flat().every(isUp)
 }
 
-/** Waits until this cluster has followed the health check, and sees that all are up. */
+/** Waits until this cluster has applied the health check and reports all members as up. */
 async function probed(name: string): Promise<void> {
-  await observed(cluster(name).server.client, { path: GLOBAL, name: 'demo' }, isProbed, `${name} sees all up`)
+  await observed(
+    cluster(name).server.client,
+    { path: GLOBAL, name: 'demo' },
+    isProbed,
+    `${name} reports all members up`,
+  )
 }
 
-/** Waits until the condition Ready has this reason, and returns its message. */
+/** Waits until the Ready condition has this reason, and returns its message. */
 async function reason(name: string, expected: string): Promise<string> {
   const { server, program } = cluster(name)
   const holds = (one: Manifest | undefined) => fieldAt(condition(one), 'reason') === expected
@@ -173,7 +181,10 @@ async function reason(name: string, expected: string): Promise<string> {
   }
 }
 
-/** Waits until the speakers of this cluster are told so. */
+/**
+ * Waits until the Service in this cluster is annotated with this rank for the speakers, or with no rank if it is
+ * omitted.
+ */
 async function told(name: string, rank?: string): Promise<void> {
   const address = rank && ADDRESS
   const holds = ({ metadata: { annotations = {} } }: Manifest) => {
@@ -197,7 +208,7 @@ async function annotate(name: string, annotations: Readonly<Record<string, strin
   await cluster(name).server.client.request('PATCH', `${GLOBAL}/demo`, content)
 }
 
-test('each cluster says what it sees, and tells its speakers the rank of its routes', async () => {
+test("each fleet controller reports the fleet's state and publishes the rank of its routes to its speakers", async () => {
   await applyAll(failover('a', 'b'))
   for (const name of ['a', 'b']) {
     const status = await says(name, 'a serves; b stands by')
@@ -209,11 +220,12 @@ test('each cluster says what it sees, and tells its speakers the rank of its rou
   await told('b', '2')
 })
 
-test('another order is another preference, and clusters that do not agree say so', async () => {
+test('the order of spec.clusters determines the ranks, and clusters with different specs report the mismatch', async () => {
   await cluster('a').server.client.apply(failover('b', 'a'))
   assert.match(await reason('a', 'specsDiffer'), /^cluster b has another spec\.clusters in /)
   const { spec, ...object } = failover('b', 'a')
-  await cluster('b').server.client.apply({ ...object, spec: { ...Object(spec), ttl: '10s' } }) // the default
+  // This is the default value.
+  await cluster('b').server.client.apply({ ...object, spec: { ...Object(spec), ttl: '10s' } })
   await reason('a', 'Ready')
   await applyAll(failover('b', 'a'))
   await told('b', '1')
@@ -222,7 +234,7 @@ test('another order is another preference, and clusters that do not agree say so
   await told('a', '1')
 })
 
-test('a drained cluster is a later choice, and so it stays when another replica takes over', async () => {
+test('a drained cluster gets a worse rank and keeps it when another fleet controller replica takes over', async () => {
   await annotate('a', { 'fleet.metallb.io/drain': 'true' })
   await says('b', 'b serves; a is drained')
   await told('a', '5')
@@ -245,7 +257,7 @@ test('a drained cluster is a later choice, and so it stays when another replica 
   )
 })
 
-test('a cluster without endpoints does not serve, and without any that does, the GlobalService is not Ready', async () => {
+test('a cluster without endpoints does not serve, and the GlobalService is not Ready when no cluster serves', async () => {
   const { client } = cluster('a').server
   await client.delete(endpointSlice('demo', []))
   await says('b', 'b serves; a has no endpoints')
@@ -256,7 +268,7 @@ test('a cluster without endpoints does not serve, and without any that does, the
   await says('b', 'a serves; b stands by')
 })
 
-test('a cluster whose API server is away is named; when it is back, its status counts once its new leader has written it', async () => {
+test('a cluster with an unavailable API server is reported, and its status is trusted again only after its new leader has written it', async () => {
   const [one, { program }] = [cluster('a'), cluster('b')]
   const { server } = one
   await Promise.all([server.kill(), one.program.kill()])
@@ -264,7 +276,7 @@ test('a cluster whose API server is away is named; when it is back, its status c
   await says('b', 'b serves; a cannot be reached and may still announce')
   const seen = program.lines.length
   await server.start()
-  // A leader that has not written yet.
+  // Simulate a leader that has not written any status yet.
   const acquireTime = microTime()
   const renew = async () => {
     const body = { spec: { holderIdentity: '', acquireTime, renewTime: microTime() } }
@@ -282,7 +294,10 @@ test('a cluster whose API server is away is named; when it is back, its status c
   await says('b', 'a serves; b stands by')
 })
 
-/** The app of a cluster, behind its node port; its answers have this status. */
+/**
+ * Starts a cluster's backend behind its node port. Set `status` on the result to change the HTTP status of its
+ * responses.
+ */
 async function app(name: string): Promise<{ status: number; server: Server }> {
   const { spec } = await cluster(name).server.client.get(`${SERVICES}/demo`)
   const answers = { status: 200, server: createServer((_, response) => response.writeHead(answers.status).end()) }
@@ -292,7 +307,7 @@ async function app(name: string): Promise<{ status: number; server: Server }> {
   return answers
 }
 
-test('a cluster that fails its health check gives the traffic away, and gets it back when somebody says so', async () => {
+test('traffic leaves a cluster that fails its health check, and returns according to the manual or timed failback policy', async () => {
   const apps = { a: await app('a'), b: await app('b') }
   try {
     const healthCheck = { http: { path: '/health' }, interval: '1s', fails: 2 }
@@ -304,7 +319,7 @@ test('a cluster that fails its health check gives the traffic away, and gets it 
     apps.a.status = 500
     const beganMs = performance.now()
     await told('a', '7')
-    // interval × fails + timeout + 1 s
+    // The limit is interval × failure threshold + timeout + 1 s.
     assert.ok(performance.now() - beganMs < 4000, `${performance.now() - beganMs} ms`)
     await says('b', 'b serves; a fails the health check (the answer has status 500)')
     apps.a.status = 200
@@ -324,7 +339,7 @@ test('a cluster that fails its health check gives the traffic away, and gets it 
   await applyAll(failover('a', 'b'))
 })
 
-test('a cluster fails while its API server is away: the next one has a better route until it works again', async () => {
+test('when a cluster fails while its API server is unavailable, the next cluster announces a better route until it recovers', async () => {
   const apps = { a: await app('a'), b: await app('b') }
   const { server } = cluster('a')
   try {
@@ -334,7 +349,7 @@ test('a cluster fails while its API server is away: the next one has a better ro
     for (const { name } of clusters) await probed(name)
     await server.kill()
     await reason('b', 'clusterUnreachable')
-    await says('b', 'a serves; b stands by') // it is seen to serve, so it keeps its rank
+    await says('b', 'a serves; b stands by') // Cluster a still passes its health check, so it keeps its rank.
     apps.a.status = 500
     await told('b', '0')
     await says('b', 'b serves; a fails the health check (the answer has status 500)')
@@ -348,7 +363,10 @@ test('a cluster fails while its API server is away: the next one has a better ro
   await says('b', 'a serves; b stands by')
 })
 
-/** The Service `web` of a cluster, at an address of its own. Its answers have this status, and name the cluster. */
+/**
+ * Starts a cluster's Service `web` on a cluster-specific address. Responses have the HTTP `status` and the cluster's
+ * name as body.
+ */
 async function web(name: string): Promise<{ status: number; server: Server }> {
   const address = NODES[clusters.indexOf(cluster(name))] ?? ''
   const { client } = cluster(name).server
@@ -361,7 +379,7 @@ async function web(name: string): Promise<{ status: number; server: Server }> {
   return answers
 }
 
-/** The cluster that answers a client of the balancer, with the status of the answer. */
+/** Sends a request through the balancer. Returns the name of the responding cluster and the HTTP status. */
 async function visited(): Promise<string> {
   const sent = request({ host: '127.0.0.1', port: BALANCER_PORT, agent: false }).end()
   const [response] = await once(sent, 'response')
@@ -373,7 +391,7 @@ async function arrive(expected: string): Promise<void> {
   await until(visit, () => `no client of the balancer gets '${expected}'`, 20_000)
 }
 
-test('a balancer sends clients elsewhere when a cluster fails its health check', async () => {
+test('the balancer sends clients to another cluster when one fails its health check', async () => {
   const webs = { a: await web('a'), b: await web('b') }
   const healthCheck = { http: { path: '/' }, interval: '1s', timeout: '1s', fails: 2 }
   const spec = { clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover', healthCheck }
@@ -381,13 +399,13 @@ test('a balancer sends clients elsewhere when a cluster fails its health check',
   const object = { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata, spec }
   try {
     await applyAll(object)
-    await observed(cluster('a').server.client, { path: GLOBAL, name: 'web' }, isProbed, 'a sees all up')
+    await observed(cluster('a').server.client, { path: GLOBAL, name: 'web' }, isProbed, 'a reports all members up')
     await arrive('a 200')
     webs.a.status = 500
     const beganMs = performance.now()
     await arrive('b 200')
     const tookMs = performance.now() - beganMs
-    // interval × fails + timeout + 1 s
+    // The limit is interval × failure threshold + timeout + 1 s.
     assert.ok(tookMs < 4000, `${tookMs} ms`)
     process.stdout.write(`through the balancer: ${Math.round(tookMs)} ms\n`)
     for (let count = 0; count < 50; count++) assert.equal(await visited(), 'b 200')
@@ -397,7 +415,7 @@ test('a balancer sends clients elsewhere when a cluster fails its health check',
   }
 })
 
-test('a kubeconfig that cannot be used is named, without its content, until somebody replaces it', async () => {
+test('the fleet controller reports an unusable kubeconfig until it is replaced, without logging its content', async () => {
   const { server, program } = cluster('b')
   const good = secretFor(cluster('a'))
   await server.client.apply(secretFor(cluster('a'), 'expired-token'))
@@ -413,18 +431,18 @@ test('a kubeconfig that cannot be used is named, without its content, until some
 
 const result = (word: string) => (one: Manifest | undefined) => fieldAt(one, 'status', 'result') === word
 
-test('pools that overlap are named in the ConfigurationState, until they are shared on purpose', async () => {
+test('the fleet controller reports overlapping pools in its ConfigurationState until they are annotated as shared', async () => {
   const place = { path: '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates', name: 'fleet' }
   const { client } = cluster('a').server
   const own = pool('own', '192.0.2.0/24')
   await applyAll(own)
-  const state = await observed(client, place, result('Invalid'), 'the overlap')
+  const state = await observed(client, place, result('Invalid'), 'the overlap is reported')
   assert.match(
     String(fieldAt(state, 'status', 'errorSummary')),
     /"192\.0\.2\.0\/24" overlaps .+ of pool own in cluster b/,
   )
   await applyAll({ ...own, metadata: { ...own.metadata, annotations: SHARED } })
-  await observed(client, place, result('Valid'), 'the end of the overlap')
+  await observed(client, place, result('Valid'), 'the overlap is no longer reported')
 })
 
 testStolenCluster(() => {
@@ -432,7 +450,7 @@ testStolenCluster(() => {
   return { server, program, node: NODES[0] ?? '', address: '203.0.113.11', web: () => web('a'), arrive }
 })
 
-test('a cluster that is taken out of `clusters` stops announcing, also without the GlobalService, until it has another address', async () => {
+test('a cluster that is removed from spec.clusters stays withdrawn, even without the GlobalService, until its Service gets another address', async () => {
   const { client } = cluster('b').server
   await applyAll(failover('a'))
   await told('b', 'withdrawn')
@@ -440,7 +458,7 @@ test('a cluster that is taken out of `clusters` stops announcing, also without t
   await client.delete(secretFor(cluster('a')))
   await reason('b', 'clusterUnreachable')
   await client.delete(failover())
-  await sleep(1000) // nothing may happen
+  await sleep(1000) // The rank must not change in this time.
   await told('b', 'withdrawn')
   await client.patchStatus(service('demo'), { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } })
   await told('b')
@@ -450,12 +468,12 @@ test('a cluster that is taken out of `clusters` stops announcing, also without t
   await told('b', '2')
 })
 
-test('when the GlobalService is deleted, the Service is an ordinary one again', async () => {
+test('the fleet controller removes its annotations from the Service when the GlobalService is deleted', async () => {
   for (const { server } of clusters) await server.client.delete(failover())
   for (const { name } of clusters) await told(name)
 })
 
-test('when the definition of GlobalServices is deleted, with all of them, the routes stay as they are', async () => {
+test('the fleet controller keeps the ranks when the GlobalService CRD is deleted with all its objects', async () => {
   await applyAll(failover('a', 'b'))
   await told('a', '1')
   const { server, program } = cluster('a')

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the cases about faults of three clusters have in common: an application in a, b and c, in this order, by all three ways. */
+/**
+ * Provides the shared setup of the three-cluster fault tests: an application in clusters a, b and c, preferred in that
+ * order, and reachable through BGP routes, DNS and the balancer.
+ */
 import assert from 'node:assert/strict'
 import { after } from 'node:test'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
@@ -17,7 +20,10 @@ export const [a, b, c] = [first, second, third]
 const resolver = await openWays(scene)
 after(() => resolver.signal('SIGKILL'))
 
-/** The GlobalServices `demo-app` and `site` with these members. On a busy machine, a probe may take longer than a second. */
+/**
+ * Builds the GlobalServices `demo-app` and `site` for these members. The probe timeout is 2 s, because a probe may take
+ * longer than a second on a busy machine.
+ */
 export function globalServices(members: readonly FleetCluster[]): readonly Manifest[] {
   const order = members.map(({ name }) => ({ name }))
   return [globalService(members.map(({ plan }) => plan)), namedService(order, 'failover')].map(
@@ -32,25 +38,30 @@ export async function applyTo(clusters: readonly FleetCluster[], objects: readon
   await Promise.all(clusters.flatMap(({ server }) => objects.map(async (object) => await server.client.apply(object))))
 }
 
-/** Waits until this cluster says so in the status of a GlobalService. */
+/** Waits until a GlobalService in this cluster has the given status message. */
 export async function says({ server, name: cluster }: FleetCluster, message: string, name = 'demo-app'): Promise<void> {
   const holds = (object: unknown) => textAt(object, 'status', 'message') === message
-  await observed(server.client, { path: GLOBAL_SERVICES, name }, holds, `cluster ${cluster} says "${message}"`)
+  await observed(server.client, { path: GLOBAL_SERVICES, name }, holds, `cluster ${cluster} reports "${message}"`)
 }
 
-/** Waits until the routers, and the DNS servers of the clusters `asked`, lead to this cluster. */
+/** Waits until the routers, and the DNS servers of `dnsClusters`, send traffic to this cluster. */
 export async function allLeadTo(cluster: FleetCluster, asked: readonly FleetCluster[] = scene.clusters): Promise<void> {
   await Promise.all([routersUse(scene, [cluster]), namesLeadTo(scene, [cluster], asked)])
 }
 
 const isUp = (object: unknown) => listAt(object, 'status', 'members').every((one) => textAt(one, 'health') === 'Up')
 
-/** Waits until each cluster has the other ones in sight, and a serves. */
+/** Waits until every cluster reports all members as up and cluster a as active. */
 export async function allIsWell(): Promise<void> {
   for (const cluster of scene.clusters) {
     for (const name of ['demo-app', 'site']) {
       await says(cluster, 'a serves; b and c stand by', name)
-      await observed(cluster.server.client, { path: GLOBAL_SERVICES, name }, isUp, `${cluster.name} sees all up`)
+      await observed(
+        cluster.server.client,
+        { path: GLOBAL_SERVICES, name },
+        isUp,
+        `${cluster.name} reports all members up`,
+      )
     }
   }
   await allLeadTo(a)

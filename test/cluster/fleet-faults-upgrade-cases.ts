@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Faults during the maintenance of one of three clusters. The tests are one story, which fleet-faults-upgrade.long.test.ts runs. */
+/**
+ * Tests faults during the maintenance of one of three clusters. The tests run in order;
+ * fleet-faults-upgrade.long.test.ts runs this file.
+ */
 import { afterEach, beforeEach, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { observed } from '../../lab/cluster/observe.ts'
@@ -11,7 +14,7 @@ import { listAt, textAt } from '../../src/lib/unchecked.ts'
 import { a, allIsWell, allLeadTo, applyTo, b, c, globalServices, says } from './fleet-faults-open.ts'
 import { PATIENCE_MS, scene } from './routers-fleet-open.ts'
 
-/** Several decisions of each fleet controller. */
+/** Long enough for several evaluations by each fleet controller. */
 const CALM_MS = 3000
 const FAILS = 'b serves; a fails the health check (the answer has status 500); c stands by'
 
@@ -21,17 +24,17 @@ let visitors: Visitors
 beforeEach(async () => void (visitors = await Visitors.start(scene)))
 afterEach(async () => await visitors.stop())
 
-/** Waits until the condition Ready has this reason in b. */
+/** Waits until the Ready condition in cluster b has this reason. */
 async function bSees(reason: string): Promise<void> {
   const holds = (object: unknown) => textAt(listAt(object, 'status', 'conditions')[0], 'reason') === reason
-  await observed(b.server.client, { path: GLOBAL_SERVICES, name: 'site' }, holds, `b sees ${reason}`)
+  await observed(b.server.client, { path: GLOBAL_SERVICES, name: 'site' }, holds, `b reports ${reason}`)
 }
 
 async function answersServfail(): Promise<true | undefined> {
   return (await scene.client.run(['dig', `@${c.plan.address}`, HOSTNAME])).includes('status: SERVFAIL') || undefined
 }
 
-test('the API server of a is away and its application works: all ways go on leading to a', async () => {
+test('routes, DNS and balancers stay with the active cluster while its API server is unavailable and its application works', async () => {
   await visitors.reach(a)
   await visitors.stayWith([a], async () => {
     await a.server.kill()
@@ -42,14 +45,14 @@ test('the API server of a is away and its application works: all ways go on lead
   await says(b, 'a serves; b and c stand by')
 })
 
-test('its application fails meanwhile: all ways lead to b, and all who can say so do', async () => {
+test('traffic moves to the next cluster when the application fails during an API server outage, and the other clusters report it', async () => {
   a.toggleFailure()
   await allLeadTo(b)
   for (const cluster of [b, c]) await says(cluster, FAILS)
   await visitors.reach(b)
 })
 
-test('the API server comes back with a status in which a serves: nobody believes it', async () => {
+test('the fleet ignores the stale status of a recovered API server that shows a failed cluster as active', async () => {
   await visitors.stayWith([b], async () => {
     await a.server.start()
     await says(a, FAILS)
@@ -60,7 +63,7 @@ test('the API server comes back with a status in which a serves: nobody believes
   await allIsWell()
 })
 
-test('c is taken out, as the guide says: it stops announcing, and its DNS server goes on answering', async () => {
+test('a cluster that is removed as documented stops announcing while its DNS server keeps answering', async () => {
   await visitors.reach(a)
   await visitors.stayWith([a], async () => {
     await applyTo(scene.clusters, globalServices([a, b]))
@@ -71,7 +74,7 @@ test('c is taken out, as the guide says: it stops announcing, and its DNS server
           !routes.some(({ prefix, asPath }) => prefix === `${ADDRESS}/32` && asPath.includes(c.plan.asn)) || undefined
         )
       }
-      await until(isGone, () => `${name} still has a route by c`, PATIENCE_MS)
+      await until(isGone, () => `${name} still has a route through c`, PATIENCE_MS)
     }
     await c.kubectl(['delete', 'globalservices', 'demo-app', 'site'])
     await sleep(CALM_MS)
@@ -79,14 +82,15 @@ test('c is taken out, as the guide says: it stops announcing, and its DNS server
   })
 })
 
-test('a is drained and its API server is upgraded, and then b is lost: all ways lead to a', async () => {
+test('traffic returns to a drained cluster whose API server is down when the only other member is lost', async () => {
   await a.kubectl(['metallb', 'fleet', 'drain', 'a'])
   await allLeadTo(b)
   await a.server.kill()
   await visitors.reach(b)
   await b.lose()
   await allLeadTo(a, [a])
-  // c is no member and can read neither a nor b. It must not guess, and SERVFAIL makes resolvers ask a's DNS server.
+  // Cluster c is not a member and can read neither a nor b. It must not guess, and SERVFAIL makes resolvers query the
+  // DNS server of a.
   await until(answersServfail, () => 'the DNS server of cluster c does not answer SERVFAIL', PATIENCE_MS)
   await visitors.reach(a)
   await visitors.stayWith([a])

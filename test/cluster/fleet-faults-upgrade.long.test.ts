@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Three clusters with routers, DNS servers and balancers: API servers are upgraded, and clusters removed and lost. */
+/**
+ * Tests three clusters with routers, DNS servers and balancers while API servers are upgraded and clusters are removed
+ * or lost.
+ */
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('faults during maintenance (fleet-faults-upgrade-cases.ts, in a sandbox)', async () => {
+test('fleet traffic reaches a working cluster through API server upgrades, cluster removal and cluster loss', async () => {
   await runScript([join(import.meta.dirname, 'fleet-faults-upgrade-cases.ts')])
 })

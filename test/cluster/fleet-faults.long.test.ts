@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Three clusters with routers, DNS servers and balancers: one lacks a GlobalService, and one is cut off and fails. */
+/**
+ * Tests three clusters with routers, DNS servers and balancers, of which one has no GlobalService and one is
+ * partitioned and fails.
+ */
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('faults of three clusters (fleet-faults-cases.ts, in a sandbox)', async () => {
+test('a fleet of three clusters handles a missing GlobalService, a partition and an application failure', async () => {
   await runScript([join(import.meta.dirname, 'fleet-faults-cases.ts')])
 })

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The guide to several clusters and its runbooks as people follow them, with two clusters that run. What Prometheus would
- * read meanwhile is kept, and judged by the alerts at the end. The tests are one story.
+ * Follows the multi-cluster guide and its runbooks as an operator would, with two running clusters. The metrics are
+ * recorded along the way and evaluated against the alert rules at the end. The tests run in order.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -23,11 +23,11 @@ import { grantedTo, usesOf, wrongRights } from './used-rights.ts'
 const PATIENCE_MS = 60_000
 const HOME = 'metallb-system'
 const PLAIN = /^`(kubectl exec .*)`$/m
-/** Longer than any of the alerts waits. */
+/** Longer than the `for` duration of any alert. */
 const PHASE_MINUTES = 20
 let scene: FleetScene
 
-/** What Prometheus reads of cluster b, and the alerts that should fire then. */
+/** The metrics of cluster b in each phase, and the alerts that should fire in it. */
 const phases: { series: ReadonlyMap<string, string>; alerts: readonly string[] }[] = []
 const followed = new Set<string>()
 
@@ -36,7 +36,7 @@ before(async () => {
 })
 after(async () => await scene?.close())
 
-/** Repeats a command until it prints this; any white space there is one space. */
+/** Repeats a command until its output matches. Runs of white space in the output are collapsed to one space. */
 async function prints(command: string, expected: RegExp): Promise<void> {
   const end = performance.now() + PATIENCE_MS
   for (;;) {
@@ -47,7 +47,10 @@ async function prints(command: string, expected: RegExp): Promise<void> {
   }
 }
 
-/** The commands of a runbook print the cause, with the plugin of kubectl and without, and its alert is on. */
+/**
+ * Checks that a runbook's commands print the cause, with and without the kubectl plugin, and records that its alert
+ * should fire.
+ */
 async function leadsTo(page: string, cause: RegExp, alert: string = page): Promise<void> {
   const text = readFileSync(join(RUNBOOKS, `${page}.md`), 'utf8')
   followed.add(`${page}.md`)
@@ -61,12 +64,12 @@ async function isFine(): Promise<void> {
   phases.push({ series: await scene.b.scrape(), alerts: [] })
 }
 
-/** The API servers are on this machine, which `join` takes for a mistake unless it is told so. */
+/** Returns explicit --server flags. The API servers are on loopback, which `join` otherwise rejects as a mistake. */
 function servers(): string {
   return [scene.a, scene.b].map(({ name, server }) => `--server ${name}=${server.url}`).join(' ')
 }
 
-test('one Helm command takes the values of both guides', () => {
+test('the chart renders the combined values of the multi-cluster and DNS guides in one Helm command', () => {
   const guides = ['several-clusters', 'one-name'].map((name) =>
     readFileSync(join(RUNBOOKS, `../guides/${name}.md`), 'utf8'),
   )
@@ -80,7 +83,7 @@ test('one Helm command takes the values of both guides', () => {
   assert.doesNotMatch(guides[1] ?? '', /helm upgrade/)
 })
 
-test('the commands of the guide lead to one address of two clusters', async () => {
+test('the commands of the multi-cluster guide join two clusters that serve one address', async () => {
   for (const command of scene.typed('set env')) {
     await scene.run(command)
     await scene.run(command.replace('--context a', '--context b').replace('=a', '=b'))
@@ -100,7 +103,7 @@ test('the commands of the guide lead to one address of two clusters', async () =
   await isFine()
 })
 
-test('drain moves the traffic to the other cluster, and undrain moves it back', async () => {
+test('fleet drain moves the traffic to the other cluster, and undrain moves it back', async () => {
   const [drain = '', undrain = ''] = scene.typed('drain a')
   const { err } = await scene.run(drain.replace('drain a', 'drain b'))
   assert.equal(err, 'kubectl metallb: kubectl talks to cluster a, and not to b. Name the context of b with --context\n')
@@ -121,7 +124,7 @@ async function inBoth(command: string): Promise<readonly string[]> {
   )
 }
 
-test('switch previews, moves and goes back as the guide prints it; neither Git nor a maintenance undoes it', async () => {
+test('fleet switch previews, moves and reverts as the guide shows, and survives a GitOps apply and a drain', async () => {
   await isFine()
   const [to = '', back = ''] = scene.typed('fleet switch')
   const unasked = await scene.run(to)
@@ -140,7 +143,7 @@ test('switch previews, moves and goes back as the guide prints it; neither Git n
   assert.deepEqual(await inBoth(NOTES), ['', ''])
 })
 
-test('with failback: manual, too, the traffic goes back', async () => {
+test('fleet switch --back moves the traffic back with failback: manual', async () => {
   await inBoth(failback('"manual"'))
   await isFine()
   assert.match((await scene.run(`${SWITCH} --to b default/shop --yes`)).out, /^moved {2}default\/shop: b serves/m)
@@ -148,11 +151,11 @@ test('with failback: manual, too, the traffic goes back', async () => {
   await inBoth(failback('null'))
 })
 
-test('a switch that does not end in time, or that Ctrl-C ends, leaves the GlobalService as it was', async () => {
+test('fleet switch restores the GlobalService after a timeout or Ctrl-C', async () => {
   await isFine()
   const pid = scene.a.program?.pid
   assert.ok(pid)
-  process.kill(pid, 'SIGSTOP') // so a does not act on its annotation
+  process.kill(pid, 'SIGSTOP') // Stop the fleet controller of a, so that it does not act on the annotation.
   const interrupted = await scene.run(`exec ${SWITCH} --to b --yes`, async ({ pid: group }) => {
     await observed(scene.a.server.client, SHOP, isMarked, 'the switch has begun')
     assert.ok(group)
@@ -167,7 +170,7 @@ test('a switch that does not end in time, or that Ctrl-C ends, leaves the Global
   assert.deepEqual([late.status, await inBoth(NOTES)], [1, ['', '']])
 })
 
-test('the Pods of a cluster do not answer', async () => {
+test('the MetalLBGlobalServiceNotServed runbook finds a cluster whose Pods do not respond', async () => {
   await isFine()
   await scene.a.answer(false)
   const cause = /default\/shop .*: b serves; a fails the health check.* a does not serve .* down for \d+ s: /
@@ -176,7 +179,7 @@ test('the Pods of a cluster do not answer', async () => {
   await isFine()
 })
 
-test('no cluster has an endpoint; drain says so', async () => {
+test('the runbook, fleet drain and fleet switch each report clusters without endpoints', async () => {
   for (const cluster of [scene.a, scene.b]) await cluster.setEndpoints(false)
   await leadsTo('MetalLBGlobalServiceNotServed', /1 served by nobody .* a has no endpoints.* b has no endpoints/)
   await scene.a.setEndpoints(true)
@@ -191,7 +194,7 @@ test('no cluster has an endpoint; drain says so', async () => {
   await isFine()
 })
 
-test('pools overlap', async () => {
+test('the MetalLBFleetPoolsOverlap runbook finds pools that overlap between clusters', async () => {
   const office = pool('office', '10.9.0.0/24')
   for (const { server } of [scene.a, scene.b]) await server.client.apply(office)
   await leadsTo('MetalLBFleetPoolsOverlap', /"10\.9\.0\.0\/24" overlaps .* of pool office in cluster a/)
@@ -200,7 +203,7 @@ test('pools overlap', async () => {
   await isFine()
 })
 
-test('a cluster is lost', async () => {
+test('the MetalLBFleetClusterDown runbook finds a lost cluster', async () => {
   await scene.a.answer(false)
   await scene.a.server.kill()
   await leadsTo(
@@ -212,7 +215,7 @@ test('a cluster is lost', async () => {
   await isFine()
 })
 
-test('each failure has its alert, and each runbook was followed', async () => {
+test('each fleet failure fires its alert, and every fleet runbook was followed', async () => {
   const values = 'prometheus: {prometheusRule: {enabled: true}}\nfleet: {enabled: true, cluster: b}'
   const rule = documents(render(values, '--show-only', 'templates/alerts.yaml')).find(
     ({ kind }) => kind === 'PrometheusRule',
@@ -221,7 +224,7 @@ test('each failure has its alert, and each runbook was followed', async () => {
   const valuesOf = (series: string) => {
     return timeline(phases.flatMap((phase) => Array.from({ length: PHASE_MINUTES }, () => phase.series.get(series))))
   }
-  // Of a controller and a speaker that run.
+  // Add the series of a running controller and speaker.
   const others = ['metallb_services_unannounced{reason="noEndpoints"}', 'metallb_build_info{program="speaker"}']
   await tryRules({
     rules: { groups: fieldAt(rule, 'spec', 'groups') },
@@ -243,12 +246,12 @@ function wrongIn({ server }: Cluster, name: string): readonly string[] {
   )
 }
 
-test('the fleet controller and the account for other clusters have the rights that they need, and no others', async () => {
+test('the fleet controller and the remote reader account have exactly the RBAC permissions that they use', async () => {
   const { b } = scene
   const standby = await b.start('fleet-standby', b.metricsPort + 10)
   await standby.said('another fleet controller leads')
   await standby.stop()
-  // A deleted object makes the fleet controller read its definition.
+  // Deleting an object makes the fleet controller read its CRD.
   const advertisement = metallb('BGPAdvertisement', 'short-lived', {})
   await b.server.client.apply(advertisement)
   await b.server.client.delete(advertisement)
@@ -260,7 +263,7 @@ test('the fleet controller and the account for other clusters have the rights th
   assert.deepEqual([...wrongIn(b, 'fleet'), ...wrongIn(b, READER)], [])
 })
 
-test('after leave, no cluster has credentials for the other one', async () => {
+test('fleet leave removes the credentials of each cluster from the other', async () => {
   const [leaving = ''] = scene.typed('fleet leave')
   assert.equal((await scene.run(leaving)).status, 0)
   const reader = 'secret/metallb-fleet-reader\n'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Two clusters with an API server and a fleet controller each, as the guide to several clusters installs them. The fleet
- * controllers have the rights of the manifests, and no others. A web server stands for the Pods of each cluster.
+ * Provides two clusters, each with an API server and a fleet controller, installed as in the multi-cluster guide. The
+ * fleet controllers have only the RBAC permissions of the manifests. A web server replaces the Pods of each cluster.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -23,7 +23,7 @@ import { commandsOf } from '../rules/commands.ts'
 const ROOT = join(import.meta.dirname, '../..')
 export const READER = 'metallb-fleet-reader'
 const HOME = 'metallb-system'
-/** What `kubectl apply -k deploy/manifests/fleet` applies. */
+/** The objects that `kubectl apply -k deploy/manifests/fleet` applies. */
 export const INSTALLED: readonly Manifest[] = readManifests(join(ROOT, 'deploy/manifests/fleet/fleet.yaml'))
 const GUIDE = readFileSync(join(ROOT, 'docs/guides/several-clusters.md'), 'utf8')
 const ADDRESS = '203.0.113.10'
@@ -53,7 +53,7 @@ export class Cluster {
     return this.#runDirectory
   }
 
-  /** What a cluster has before the guide begins, and what step 1 of it installs. */
+  /** Creates the objects that the guide assumes, and those that its first step installs. */
   async furnish(): Promise<void> {
     const { client } = this.server
     await applyCrds(client)
@@ -61,23 +61,23 @@ export class Cluster {
     const shop = service('shop', { allocateLoadBalancerNodePorts: true, ports })
     const token = Buffer.from(this.server.tokenFor(READER)).toString('base64')
     const installed = INSTALLED.map((object) => {
-      // Kubernetes itself fills in the token.
+      // In a real cluster, the token controller fills in the token.
       return object.kind === 'Secret' ? { ...object, data: { token } } : object
     })
     await apply(client, [namespace(), pool('lan', `10.${this.metricsPort % 256}.0.0/24`), shop, ...installed])
     await createNode(client, 'node', { address: '127.0.0.1' })
     await this.setEndpoints(true)
-    // As the controller does it, which does not run here.
+    // Write the status in place of the controller, which does not run here.
     await client.patchStatus(shop, { loadBalancer: { ingress: [{ ip: ADDRESS }] } })
     await this.answer(true)
   }
 
-  /** Whether the Service has an endpoint that can serve. */
+  /** Adds or removes the ready endpoint of the Service. */
   async setEndpoints(isThere: boolean): Promise<void> {
     await this.server.client.apply(endpointSlice('shop', isThere ? ['node'] : []))
   }
 
-  /** Whether the Pods answer. */
+  /** Starts or stops the web server that replaces the Pods. */
   async answer(does: boolean): Promise<void> {
     if (does) await once(this.#web.listen(this.#nodePort, '127.0.0.1'), 'listening')
     else {
@@ -86,14 +86,14 @@ export class Cluster {
     }
   }
 
-  /** A fleet controller in a Pod of this name. */
+  /** Creates a Pod object with this name and starts a fleet controller for it. */
   async start(pod: string, port: number = this.metricsPort): Promise<ClusterProgram> {
     const spec = { containers: [{ name: 'fleet', image: 'none' }], serviceAccountName: 'fleet' }
     const metadata = { name: pod, namespace: HOME, labels: { component: 'fleet' } }
     await this.server.client.apply({ apiVersion: 'v1', kind: 'Pod', metadata, spec })
     const flags = [`--port=${port}`, '--metrics-secure', '--health-probe-port=0']
     const runDirectory = port === this.metricsPort ? this.#runDirectory : scratchDirectory('run-other')
-    // The nodes of both clusters are this machine.
+    // The nodes of both clusters are the local machine.
     const nodes = NAMES.map((name) => `${name}=127.0.0.1/32`).join(',')
     const own = { METALLB_CLUSTER: this.name, METALLB_NAMESPACE: HOME, METALLB_POD_NAME: pod }
     const env = { ...own, METALLB_CLUSTER_NODE_NETWORKS: nodes }
@@ -101,7 +101,7 @@ export class Cluster {
     return new ClusterProgram(['fleet-controller', ...flags, ...where], { env })
   }
 
-  /** Series and values that Prometheus would read. */
+  /** Scrapes the fleet controller's metrics. Returns the value of each series. */
   async scrape(): Promise<ReadonlyMap<string, string>> {
     const headers = { Authorization: `Bearer ${this.server.adminToken}` }
     const place = { host: '127.0.0.1', port: this.metricsPort, path: '/metrics' }
@@ -125,13 +125,13 @@ export class FleetScene {
   readonly b: Cluster
   readonly #directory = scratchDirectory('administrator')
 
-  /** Use `open`. */
+  /** Use `start` to create a fixture. */
   constructor(a: Cluster, b: Cluster) {
     this.a = a
     this.b = b
   }
 
-  /** Follows the guide until both clusters serve `default/shop`. */
+  /** Starts both clusters and follows the guide until both serve `default/shop`. */
   static async open(): Promise<FleetScene> {
     const users = [serviceAccount('fleet'), serviceAccount(READER)]
     const scene = new FleetScene(
@@ -145,20 +145,20 @@ export class FleetScene {
     return scene
   }
 
-  /** The commands of the guide that contain these words, as they are typed. */
+  /** Returns the guide's commands that contain this substring, verbatim. */
   typed(words: string): readonly string[] {
     return commandsOf(GUIDE).filter((command) => command.includes(words))
   }
 
-  /** What the guide says that a command prints, without the question that it asks in a terminal. */
+  /** Returns the output that the guide shows for a command, without the interactive confirmation prompt. */
   printedBy(command: string): string {
     const [printed = ''] = GUIDE.split(`$ ${command}\n`)[1]?.split(/^(?:\$ |```)/m) ?? []
     return printed.replace(/^.*\[y\/N\].*\n/m, '')
   }
 
   /**
-   * Runs a command as somebody who looks after both clusters, beside `global.yaml` of the guide. The web servers go on
-   * answering meanwhile. The command has a process group of its own, as in a terminal.
+   * Runs a shell command as the administrator of both clusters, in a directory with the guide's `global.yaml`. The web
+   * servers keep responding while it runs. The command gets its own process group, as in a terminal.
    */
   async run(command: string, meanwhile?: (group: ChildProcess) => Promise<void>): Promise<Said> {
     const env = { ...process.env, PATH: [this.#directory, process.env['PATH']].join(delimiter) }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** docs/guides/at-most-one.md with a and b, and the API server of c as the third. fleet-strict.long.test.ts runs this story. */
+/**
+ * Follows docs/guides/at-most-one.md with clusters a and b, and the API server of c as the witness. The tests run in
+ * order; fleet-strict.long.test.ts runs this file.
+ */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -19,21 +22,27 @@ import { a, allLeadTo, applyTo, b, c, globalServices, says } from './fleet-fault
 import { scene } from './routers-fleet-open.ts'
 
 const LEASES = join(import.meta.dirname, '../../deploy/manifests/leases.yaml')
-/** If the Leases did not protect the holder, the other cluster would serve by then. */
+/** If the Leases did not protect their holder, the other cluster would be serving after this time. */
 const BEYOND_LEASE_MS = LEASE_MS + 4000
-/** A Lease, two rounds, a question of the speakers, and a busy machine. */
+/** Allows for one Lease duration, two election rounds, one permit request by the speakers, and a busy machine. */
 const SWITCH_MS = LEASE_MS + 12_000
 
 const strict = globalServices([a, b]).map((one) => {
   return { ...one, spec: { ...Object(one['spec']), strict: true, failback: 'manual' } }
 })
 
-/** Without the GlobalService `site`, the balancer of c fails its readiness probe. The lab has no kubelet that would notice. */
+/**
+ * Without the GlobalService `site`, the balancer of c fails its readiness probe. There is no kubelet here to mark it
+ * unready.
+ */
 const unreadyBalancer = balancerObjects(c.plan).flatMap((object) =>
   object.kind === 'EndpointSlice' ? { ...object, endpoints: [] } : [],
 )
 
-/** The slowest BFD that `strict` allows, so that a busy machine ends no session. The scene begins without BFD. */
+/**
+ * The slowest BFD profile that `strict` allows, so that a busy machine drops no session. The fixture starts without
+ * BFD.
+ */
 const BFD_PROFILE = 'four-seconds'
 const BFD_TIMERS = { transmitInterval: 1000, detectMultiplier: 4, receiveInterval: 2000 }
 
@@ -42,7 +51,7 @@ async function setBfdProfile(cluster: FleetCluster, peer: string, bfdProfile: st
   await cluster.kubectl(['-n', NAMESPACE, 'patch', 'bgppeer', peer, '--type=merge', '-p', patch])
 }
 
-/** Resolves when the API server of this cluster has stored a change. */
+/** Resolves when the API server of this cluster has completed a write. */
 async function completeWrite({ server }: FleetCluster): Promise<void> {
   const metadata = { name: 'progress', namespace: 'default' }
   await server.client.apply({ apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { time: `${Date.now()}` } })
@@ -50,10 +59,10 @@ async function completeWrite({ server }: FleetCluster): Promise<void> {
 
 async function isReady({ server, name }: FleetCluster, reason: string): Promise<void> {
   const holds = (object: unknown) => textAt(listAt(object, 'status', 'conditions')[0], 'reason') === reason
-  await observed(server.client, { path: GLOBAL_SERVICES, name: 'site' }, holds, `${name} says ${reason}`)
+  await observed(server.client, { path: GLOBAL_SERVICES, name: 'site' }, holds, `${name} reports ${reason}`)
 }
 
-/** Waits until the controller of a gives this reason why no node announces the two Services. */
+/** Waits until the controller of a reports this reason why no node announces the two Services. */
 async function isSilentInA(reason: string): Promise<void> {
   const holds = (object: unknown) =>
     listAt(object, 'status', 'conditions').some((one) => textAt(one, 'reason') === reason)
@@ -62,7 +71,10 @@ async function isSilentInA(reason: string): Promise<void> {
   }
 }
 
-/** The clusters from which the first router has a route to the shared address, or to an own one. */
+/**
+ * Returns the clusters, joined by '+', from which the first router has a route to the shared or the cluster-specific
+ * address.
+ */
 async function announcing(): Promise<string> {
   const routes = (await scene.routers[0]?.router.routes()) ?? []
   const announces = ({ plan }: FleetCluster) => {
@@ -72,19 +84,19 @@ async function announcing(): Promise<string> {
   return [a, b].flatMap((cluster) => (announces(cluster) ? cluster.name : [])).join('+')
 }
 
-/** Who has announced, one after the other, from the first test on. */
+/** The sequence of announcing clusters that the router has seen since route polling began. */
 const turns: string[] = []
 const watching = new AbortController()
 after(() => watching.abort())
 async function watchRoutes(): Promise<void> {
   while (!watching.signal.aborted) {
-    const now = await announcing().catch(() => turns.at(-1) ?? '') // the router ends with the scene
+    const now = await announcing().catch(() => turns.at(-1) ?? '') // The router stops when the fixture is closed.
     if (turns.at(-1) !== now) turns.push(now)
     await sleep(400)
   }
 }
 
-/** Does the work, and fails if a client reaches another cluster meanwhile, or if the routes change. */
+/** Runs `work`, and fails if a client reaches another cluster or the routes change in that time. */
 async function nothingMoves(cluster: FleetCluster, work: () => Promise<void>): Promise<void> {
   const [before, visitors] = [turns.length, await Visitors.start(scene)]
   try {
@@ -95,16 +107,16 @@ async function nothingMoves(cluster: FleetCluster, work: () => Promise<void>): P
   assert.deepEqual(turns.slice(before - 1), [cluster.name])
 }
 
-/** Does the work, and resolves to how long it took until this cluster answered at the shared address. */
+/** Runs `work`, and returns a message with the time until this cluster responded on the shared address. */
 async function movesTo(cluster: FleetCluster, work: () => Promise<unknown>): Promise<string> {
   const [visits, sinceMs] = [await visit(scene, PAGE, 100), performance.now()]
   const [afterMs] = await Promise.all([visits.answeredWith(from(cluster.name), sinceMs, SWITCH_MS), work()])
   await visits.stop()
   await allLeadTo(cluster, [cluster])
-  return `${cluster.name} answers after ${Math.round(afterMs)} ms`
+  return `${cluster.name} responds after ${Math.round(afterMs)} ms`
 }
 
-test('without the Secrets for the Leases nobody serves, and the status says what is missing', async () => {
+test('in strict mode no cluster serves without the Lease Secrets, and the status reports what is missing', async () => {
   await applyTo([a, b], [metallb('BFDProfile', BFD_PROFILE, BFD_TIMERS)])
   for (const cluster of [a, b]) for (const { name } of ROUTERS) await setBfdProfile(cluster, name, BFD_PROFILE)
   await applyTo([c], unreadyBalancer)
@@ -113,7 +125,7 @@ test('without the Secrets for the Leases nobody serves, and the status says what
   await says(a, 'no cluster serves; a and b cannot use two Leases; the Leases have no holder yet')
 })
 
-test('with them, as the guide says, only a announces, and all DNS servers name it', async () => {
+test('in strict mode with the Lease Secrets, only the first cluster announces and all DNS servers return its address', async () => {
   for (const third of [a, b, c]) {
     await third.kubectl(['apply', '-f', LEASES])
     await third.fillToken('metallb-leases', 'metallb-leases')
@@ -128,7 +140,7 @@ test('with them, as the guide says, only a announces, and all DNS servers name i
   void watchRoutes()
 })
 
-test('the API server of a is upgraded: a goes on', async () => {
+test('in strict mode the active cluster keeps serving while its API server is upgraded', async () => {
   await nothingMoves(a, async () => {
     await a.server.kill()
     await sleep(BEYOND_LEASE_MS)
@@ -137,14 +149,14 @@ test('the API server of a is upgraded: a goes on', async () => {
   })
 })
 
-test('the API server of a and the third one stand still for 2.7 s of every 3 s: a goes on', async (t) => {
+test('in strict mode the active cluster keeps serving when its API server and the witness stall for 2.7 s of every 3 s', async (t) => {
   let longestRunMs = 0
   await nothingMoves(a, async () => {
     for (let passedMs = 0; passedMs < BEYOND_LEASE_MS; passedMs += 3000) {
       for (const { server } of [a, c]) server.pause()
       await sleep(2700)
       for (const { server } of [a, c]) server.resume()
-      // On a busy machine an API server may get no CPU at all within 0.3 s. It would then be down, and not slow.
+      // On a busy machine an API server may get no CPU time within 0.3 s. It would then be down rather than slow.
       const resumedMs = performance.now()
       await Promise.all([sleep(300), ...[a, c].map(async (cluster) => await completeWrite(cluster))])
       longestRunMs = Math.max(longestRunMs, performance.now() - resumedMs)
@@ -154,7 +166,7 @@ test('the API server of a and the third one stand still for 2.7 s of every 3 s: 
   t.diagnostic(`the API servers ran for at most ${Math.round(longestRunMs)} ms at a time`)
 })
 
-test('a BGPPeer of the standby loses BFD: both clusters are not Ready and name it, until it has BFD again', async () => {
+test('in strict mode both clusters report slowWithdrawal and name the BGPPeer while a peer of the standby has no BFD', async () => {
   const peer = ROUTERS[0]?.name ?? ''
   await setBfdProfile(b, peer, null)
   for (const cluster of [b, a]) await isReady(cluster, 'slowWithdrawal')
@@ -169,7 +181,7 @@ test('a BGPPeer of the standby loses BFD: both clusters are not Ready and name i
   for (const cluster of [b, a]) await isReady(cluster, 'Ready')
 })
 
-test('the line between a and b is cut: a goes on, and b does not begin', async () => {
+test('in strict mode the active cluster keeps serving and the standby stays passive when the link between them is cut', async () => {
   await nothingMoves(a, async () => {
     await cutLink(a, b)
     await sleep(BEYOND_LEASE_MS)
@@ -177,22 +189,22 @@ test('the line between a and b is cut: a goes on, and b does not begin', async (
   })
 })
 
-test('the fleet controller of a dies behind the cut: its speakers and its DNS server stop, and then b serves', async (t) => {
+test('in strict mode the standby takes over only after the speakers and DNS server of a partitioned cluster without a fleet controller have stopped', async (t) => {
   t.diagnostic(await movesTo(b, async () => await a.killFleetController()))
   assert.match(await scene.client.run(['dig', `@${a.plan.address}`, HOSTNAME]), /status: SERVFAIL/)
   assert.equal((await scene.client.fetch(`http://${ownAddress(a.plan)}/`)).ok, false)
 })
 
-test('a comes back and waits, and takes over when b is drained', async (t) => {
+test('in strict mode a recovered cluster waits for manual failback, and takes over when the active cluster is drained', async (t) => {
   await healLink()
   await isSilentInA('speakerSilent')
   await a.restartFleetController()
-  await isSilentInA('clusterWithdrawn') // with the old reason, a would count as unable to serve
+  await isSilentInA('clusterWithdrawn') // With the previous reason, cluster a would be treated as unable to serve.
   for (const name of ['demo-app', 'site']) await says(b, 'b serves; a can serve again and waits for its failback', name)
   await allLeadTo(b)
   t.diagnostic(await movesTo(a, async () => await b.kubectl(['metallb', 'fleet', 'drain', 'b'])))
 })
 
-test('the router never had routes of both', () => {
+test('in strict mode the router never has routes from both clusters at once', () => {
   assert.deepEqual(turns, ['a', '', 'b', '', 'a'])
 })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb fleet check` and `kubectl metallb fleet secret` and `join` with two clusters that run, and one that does not. */
+/**
+ * Tests `metallb fleet check`, `kubectl metallb fleet secret` and `fleet join` with two running clusters and an
+ * unreachable one.
+ */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -22,7 +25,7 @@ let kubeconfig: string
 type Named = Record<string, unknown>
 type Kubeconfig = Record<'clusters' | 'users' | 'contexts', readonly Named[]>
 
-/** The kubeconfig of a person who looks after both clusters, and after one that is gone. */
+/** Merges the clusters' kubeconfigs into that of an administrator, and adds a context for an unreachable cluster. */
 function together(files: readonly string[]): object {
   const parts = files.map((file, at): Kubeconfig => {
     const { clusters, users }: Kubeconfig = JSON.parse(readFileSync(file, 'utf8'))
@@ -46,7 +49,7 @@ async function fill(client: ApiClient, addresses: string): Promise<void> {
   await apply(client, [namespace(), pool('lan', addresses)])
 }
 
-/** With kubectl and its plugin in PATH. */
+/** Returns an environment with kubectl and the plugin in PATH. */
 function environment(): NodeJS.ProcessEnv {
   const PATH = [dirname(servers[0]?.kubectl ?? ''), join(ROOT, 'bin'), process.env['PATH']].join(delimiter)
   return { ...process.env, PATH, KUBECONFIG: kubeconfig }
@@ -60,7 +63,7 @@ function shell(command: string) {
   return spawnSync('sh', ['-c', command], { encoding: 'utf8', env: environment() })
 }
 
-/** Writes into the Secret from which `fleet secret` takes the token of cluster a. */
+/** Writes the token into the Secret from which `fleet secret` reads the token of cluster a. */
 function setToken(token: string): void {
   const patch = JSON.stringify({ data: { token: Buffer.from(token).toString('base64') } })
   shell(`kubectl --context cluster-a -n metallb-system patch secret metallb-fleet-reader -p '${patch}'`)
@@ -78,7 +81,7 @@ after(async () => {
   for (const server of servers) await server.stop()
 })
 
-test('an address that two live clusters have is named, with both pools', () => {
+test('fleet check reports an address overlap between two live clusters and names both pools', () => {
   const { status, stdout } = fleetCheck('--contexts', 'cluster-a,cluster-b')
   assert.match(
     stdout,
@@ -87,7 +90,7 @@ test('an address that two live clusters have is named, with both pools', () => {
   assert.equal(status, 1)
 })
 
-test('manifests of a cluster to come are compared with one that runs', () => {
+test('fleet check compares the manifests of a planned cluster with a live cluster', () => {
   const file = join(directory, 'pools.yaml')
   const spec = { addresses: ['192.0.2.9/32'] }
   writeFileSync(
@@ -98,14 +101,14 @@ test('manifests of a cluster to come are compared with one that runs', () => {
   assert.equal(fleetCheck(file, '--contexts', 'cluster-b').status, 1)
 })
 
-test('each cluster without an answer is named, and nothing is said of the others', () => {
+test('fleet check lists every unreachable cluster and prints no partial result', () => {
   const { status, stdout, stderr } = fleetCheck('--contexts', 'cluster-a,gone,unknown')
   assert.equal(stdout, '')
   assert.match(stderr, /cannot read the pools of context gone: .+\ncannot read the pools of context unknown: .+\n$/)
   assert.equal(status, 2)
 })
 
-test('the Secret of a cluster lets others read its GlobalServices and pools, and nothing else', async () => {
+test("fleet secret creates credentials that can read only the cluster's GlobalServices, pools and fleet Lease", async () => {
   const [a] = servers
   assert.ok(a)
   const asked = `kubectl metallb fleet secret a --context cluster-a --server ${a.url}`
@@ -113,7 +116,7 @@ test('the Secret of a cluster lets others read its GlobalServices and pools, and
   await apply(a.client, readManifests(join(ROOT, 'deploy/manifests/fleet/fleet.yaml')))
   shell('kubectl --context cluster-a -n metallb-system set env deployment/fleet METALLB_CLUSTER=a')
   assert.match(shell(asked).stderr, /Kubernetes has not yet put a token into the Secret/)
-  setToken(READER.token) // as the controller manager of Kubernetes does
+  setToken(READER.token) // Do what the token controller of Kubernetes would do.
   assert.match(
     shell(asked.replace('secret a', 'secret b')).stderr,
     /talks to cluster a, and not to b\. Name the context/,
@@ -126,7 +129,11 @@ test('the Secret of a cluster lets others read its GlobalServices and pools, and
   const found = 'get secret -n metallb-system -l fleet.metallb.io/cluster=a'
   const field = "'go-template={{(index .items 0).data.kubeconfig | base64decode}}'"
   shell(`kubectl --context cluster-b ${found} -o ${field} >${copy}`)
-  assert.equal(JSON.parse(readFileSync(copy, 'utf8')).kind, 'Config', 'the fleet controller needs no parser for YAML')
+  assert.equal(
+    JSON.parse(readFileSync(copy, 'utf8')).kind,
+    'Config',
+    'the kubeconfig is JSON, so the fleet controller needs no YAML parser',
+  )
   const may = (what: string) => shell(`kubectl --kubeconfig ${copy} auth can-i ${what}`).stdout.trim()
   assert.equal(
     shell(`kubectl --kubeconfig ${copy} get ipaddresspools -o name`).stdout,
@@ -142,7 +149,7 @@ test('the Secret of a cluster lets others read its GlobalServices and pools, and
   assert.deepEqual([...allowed, ...forbidden].map(may), [...allowed.map(() => 'yes'), ...forbidden.map(() => 'no')])
 })
 
-test('a cluster that takes the name of another one, or names a stranger, gets nothing by join', async () => {
+test('fleet join shares no credentials with a cluster that has a duplicate or invalid name or references an unknown cluster', async () => {
   const [a, b] = servers
   assert.ok(a && b)
   await apply(b.client, readManifests(join(ROOT, 'deploy/manifests/fleet/fleet.yaml')))
@@ -174,7 +181,7 @@ metadata: {name: x, namespace: default}
 data:
   x: |`
 
-test('of what a stolen cluster has in place of its token, nothing reaches the other clusters', () => {
+test('fleet secret rejects a malicious token from a compromised cluster, so nothing is injected into other clusters', () => {
   const asked = `kubectl metallb fleet secret a --context cluster-a --server ${servers[0]?.url}`
   for (const token of [RIGHTS, 'eyJ\n---\nkind: Pod', 'eyJ", "x": "', 'eyJ\\', 'eyJ\u00e9', '$(id)', '-x']) {
     setToken(token)

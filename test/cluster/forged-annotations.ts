@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The admission policy that keeps tenants from setting the annotations of the fleet controller. */
+/** Tests the admission policy that prevents tenants from setting the fleet controller's annotations. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ApiServer } from '../../lab/cluster/api-server.ts'
@@ -9,7 +9,7 @@ import { service } from '../../lab/cluster/objects.ts'
 import { until } from '../../lab/wait.ts'
 import { FLEET_ADDRESS, FLEET_PERMITS, FLEET_RANK } from '../../src/model/fleet.ts'
 
-/** May change Services and their status in the namespace `default`. */
+/** Service account of a tenant that may change Services and their status in the namespace `default`. */
 export const TENANT = serviceAccount('tenant', 'default')
 const SERVICES = '/api/v1/namespaces/default/services'
 const RBAC = 'rbac.authorization.k8s.io'
@@ -19,14 +19,17 @@ const assertDenied = ({ status, body }: Readonly<{ status: number; body: unknown
   assert.match(String(fieldAt(body, 'message')), /only the fleet controller sets the annotations/)
 }
 
-/** Tests on a cluster that has the manifests, also those of the fleet controller, and the user TENANT. */
+/**
+ * Registers the admission policy tests. The cluster needs the install manifests, those of the fleet controller, and the
+ * user `TENANT_ACCOUNT`.
+ */
 export function testForgedAnnotations(server: () => ApiServer): void {
   const annotate = (user: string, path: string, annotations: object) => {
     const request = { body: { metadata: { annotations } }, type: 'application/merge-patch+json' } as const
     return server().clientFor(user).send('PATCH', `${SERVICES}/${path}`, request)
   }
 
-  test('a tenant may create and annotate ordinary Services', async () => {
+  test('the admission policy lets a tenant create and annotate ordinary Services', async () => {
     const common = { apiVersion: `${RBAC}/v1`, metadata: { name: 'tenant', namespace: 'default' } }
     const rules = [{ apiGroups: [''], resources: ['services', 'services/status'], verbs: ['*'] }]
     await server().client.create({ ...common, kind: 'Role', rules })
@@ -45,12 +48,12 @@ export function testForgedAnnotations(server: () => ApiServer): void {
     assert.equal((await annotate(TENANT.name, 'own', { 'metallb.io/ip-allocated-from-pool': 'x' })).status, 200)
   })
 
-  test(`a tenant may set ${FLEET_PERMITS}, whose value speakers ignore`, async () => {
+  test(`the admission policy lets a tenant set ${FLEET_PERMITS}, whose value speakers ignore`, async () => {
     assert.equal((await annotate(TENANT.name, 'own', { [FLEET_PERMITS]: '1' })).status, 200)
   })
 
   for (const key of [FLEET_ADDRESS, FLEET_RANK]) {
-    test(`a tenant may keep and remove ${key}, but neither set nor change it`, async () => {
+    test(`the admission policy lets a tenant keep or remove ${key}, but not set or change it`, async () => {
       const body = service('forged', {}, { annotations: { [key]: '1' } })
       assertDenied(await server().clientFor(TENANT.name).send('POST', SERVICES, { body }))
       for (const path of ['own', 'own/status']) assertDenied(await annotate(TENANT.name, path, { [key]: '1' }))

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The Service that each controller of the Gateway API makes for a Gateway, as far as it concerns the address. */
+/** Models the address-related fields of the Service that each Gateway API controller creates for a Gateway. */
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import { service } from '../../lab/cluster/objects.ts'
 import { fieldAt, listAt, textAt, textsOf } from '../../src/lib/unchecked.ts'
 
-/** What a controller makes of spec.addresses. `status`: it writes them into the status of the Service. */
+/**
+ * Describes how a Gateway controller maps spec.addresses to its Service. `status` means that it writes them to the
+ * Service status.
+ */
 type Habit = (ips: readonly string[]) => Readonly<{ spec?: object; annotations?: object; status?: true }>
 
 export const NGINX_CLASS = 'gateway.nginx.org/nginx-gateway-controller'
@@ -23,7 +26,7 @@ export const HABITS = {
   cilium: (ips) => ({ annotations: { 'io.cilium/lb-ipam-ips': ips.join() } }),
 } as const satisfies Record<string, Habit>
 
-/** The Service for a Gateway as the API server has stored it, and the status that the controller then writes. */
+/** Returns the Service for a stored Gateway, and the status that the Gateway controller then writes, if any. */
 export function serviceFor(
   { metadata, spec }: Manifest,
   habit: Habit,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The objects of docs/guides/gateways.md with the real definitions of the Gateway API, a controller, a speaker and a
- * station that asks by ARP. The tests are one story. gateways.long.test.ts runs this file in a network namespace.
+ * Tests the manifests of docs/guides/gateways.md with the real Gateway API CRDs, a controller, a speaker and an ARP
+ * client. The tests run in order. gateways.long.test.ts runs this file in a network namespace.
  */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -56,7 +56,10 @@ after(async () => {
   await server.stop()
 })
 
-/** Creates a Gateway of the guide with another name and address, and then does what its controller would do. */
+/**
+ * Creates a Gateway of the guide with another name and address, then creates the Service that its controller would
+ * create.
+ */
 async function gateway(text: string, name: string, { by, ip }: { by: keyof typeof HABITS; ip: string }): Promise<void> {
   const [wanted] = readManifests(text.replace('shop', name).replace('192.0.2.80', ip))
   assert.ok(wanted)
@@ -88,30 +91,30 @@ function explained(...words: readonly string[]): string {
 const asking = (name: string, ip: string) => service(name, {}, { annotations: { 'metallb.io/loadBalancerIPs': ip } })
 const isRefused = (one: Manifest | undefined) => conditionOf(one) === 'False addressInUse'
 
-test('the annotation in spec.infrastructure gives a Gateway its address', async () => {
+test('a Gateway gets the address requested by the annotation in spec.infrastructure', async () => {
   await gateway(ANNOTATED, 'annotated', { by: 'cilium', ip: '192.0.2.80' })
   await serves('annotated', '192.0.2.80')
 })
 
-test('spec.addresses works as it is with Istio and kgateway', async () => {
+test("a Gateway's spec.addresses works unchanged with Istio and kgateway", async () => {
   await gateway(ADDRESSED, 'istio', { by: 'istio', ip: '192.0.2.81' })
   await gateway(ADDRESSED, 'kgateway', { by: 'kgateway', ip: '192.0.2.82' })
   await serves('istio', '192.0.2.81')
   await serves('kgateway', '192.0.2.82')
 })
 
-test('NGINX Gateway Fabric: nobody else gets its address, and nobody announces it yet', async () => {
+test('the address of an NGINX Gateway Fabric Service is not allocated to other Services, and is not announced by default', async () => {
   await gateway(ADDRESSED, 'nginx', { by: 'nginx', ip: '192.0.2.64' })
   await server.client.create(asking('thief', '192.0.2.64'))
-  await observed(server.client, { path: SERVICES, name: 'thief' }, isRefused, 'the request is refused')
+  await observed(server.client, { path: SERVICES, name: 'thief' }, isRefused, 'the request is denied')
   await gateway(ADDRESSED, 'cilium', { by: 'cilium', ip: '192.0.2.83' })
-  await serves('cilium', '192.0.2.65') // the next free one: only Cilium reads its annotation
+  await serves('cilium', '192.0.2.65') // It gets the next free address, because only Cilium reads its annotation.
   assert.equal(await answers(tap, '192.0.2.64'), false)
   assert.ok(explained('service', 'nginx').includes(`add "${NGINX_CLASS}" to spec.announceClasses`))
   assert.match(explained('address', '192.0.2.64'), /default\/nginx has it/)
 })
 
-test('Envoy Gateway without permission takes nothing, and both Services hear how to permit it', async () => {
+test("an Envoy Gateway's externalIPs are ignored by default, and both affected Services get an event on how to allow them", async () => {
   await gateway(ADDRESSED, 'envoy', { by: 'envoy', ip: '192.0.2.84' })
   assert.equal(await addressOf(server, 'envoy'), '192.0.2.66')
   await server.client.create(asking('web', '192.0.2.84'))
@@ -123,7 +126,7 @@ test('Envoy Gateway without permission takes nothing, and both Services hear how
   await server.client.delete(service('web'))
 })
 
-test('with the pool of the guide, both have their addresses announced, and the status of NGINX is never written', async () => {
+test("with the guide's pool, Envoy and NGINX Gateway addresses are announced, and the NGINX Service status is never written", async () => {
   await apply(server.client, POOL)
   await gateway(ADDRESSED, 'older', { by: 'nginx-2-6', ip: '192.0.2.85' })
   await serves('envoy', '192.0.2.84')
@@ -137,7 +140,7 @@ test('with the pool of the guide, both have their addresses announced, and the s
   assert.ok(!writesSince(server, 0).includes('patch services nginx'))
 })
 
-test('a Gateway that names the address of another Service does not drive it out, and both hear of it', async () => {
+test('a Gateway that requests the address of another Service does not displace it, and both get a warning event', async () => {
   await gateway(ADDRESSED, 'late', { by: 'nginx', ip: '192.0.2.81' })
   assert.match(await warningOf('late', 'addressUsedTwice'), /^default\/istio has 192\.0\.2\.81 in its status/)
   assert.match(await warningOf('istio', 'addressUsedTwice'), /^default\/late has 192\.0\.2\.81 in its status/)
@@ -153,7 +156,7 @@ function reserve(name: string, ip: string, owner: string): Promise<Manifest> {
   return server.client.create({ apiVersion: 'ipam.metallb.io/v1alpha1', kind: 'AddressReservation', metadata, spec })
 }
 
-test('a speaker may not list AddressReservations, and announces a reserved address only for its owner', async () => {
+test('the speaker announces a reserved address only for its owner, without permission to list AddressReservations', async () => {
   assert.equal((await server.clientFor(serviceAccount('speaker').name).send('GET', RESERVATIONS)).status, 403)
   await reserve('bank', '192.0.2.90', 'bank/web')
   await reserve('owner', '192.0.2.91', 'default/owner')
@@ -163,14 +166,14 @@ test('a speaker may not list AddressReservations, and announces a reserved addre
   assert.equal(await answers(tap, '192.0.2.90'), false)
 })
 
-test('a reservation for another Service withdraws the address of a Gateway', async () => {
+test("reserving a Gateway's address for another Service withdraws its announcement", async () => {
   await gateway(ADDRESSED, 'early', { by: 'nginx', ip: '192.0.2.92' })
   await serves('early', '192.0.2.92')
   await reserve('later', '192.0.2.92', 'bank/later')
   await answersSoon(tap, '192.0.2.92', false)
 })
 
-test('without a controller, a new speaker announces the approved addresses, and none that is reserved meanwhile', async () => {
+test('without a controller, a new speaker announces approved Gateway addresses but not one that has since been reserved', async () => {
   await Promise.all(programs.map((program) => program.stop()))
   await reserve('meanwhile', '192.0.2.93', 'bank/meanwhile')
   await gateway(ADDRESSED, 'unseen', { by: 'nginx', ip: '192.0.2.93' })
@@ -181,13 +184,13 @@ test('without a controller, a new speaker announces the approved addresses, and 
   await start(2)
 })
 
-test('a pool that loses both fields, as with the definitions of MetalLB: Envoy keeps its address, NGINX is silent', async () => {
+test("when MetalLB's CRDs prune the pool's Gateway fields, Envoy keeps its address and NGINX is no longer announced", async () => {
   await apply(server.client, [pool('gateways', '192.0.2.64/27')])
   await answersSoon(tap, '192.0.2.64', false)
   await serves('envoy', '192.0.2.84')
 })
 
-test('--lb-class of the guide serves Services without a class, and those of NGINX', async () => {
+test("the guide's --lb-class flag handles both Services without a class and those of NGINX", async () => {
   await start(3, LB_CLASS)
   await serves('nginx', '192.0.2.64')
   await serves('envoy', '192.0.2.84')

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 
-test('docs/guides/gateways.md (gateways-cases.ts, in a network namespace)', async () => {
-  // Here, because nothing can be downloaded in the namespace.
+test('Gateway API controllers get their addresses allocated and announced as the Gateway guide describes', async () => {
+  // Fetch the CRDs here, because nothing can be downloaded inside the network namespace.
   const definitions = execFileSync(join(import.meta.dirname, '../../tools/build-gateway-api'), { encoding: 'utf8' })
   process.env['GATEWAY_API_DEFINITIONS'] = definitions.trim()
   await runTestsInNamespace(join(import.meta.dirname, 'gateways-cases.ts'))

@@ -1,15 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Every block of the guides, and where its outcome is shown. test/rules/guides.test.ts holds this table to what there is. */
+/**
+ * Lists every code block of the third-party MetalLB guides and the tests that cover it. test/rules/guides.test.ts
+ * checks this table against the existing tests.
+ */
 
 /**
- * A test whose title begins with the block's number: of guides-*-cases.ts, of routers-*-cases.ts, on the wire, or of
- * guides-cases.ts and chart-cases.ts of ../cluster-whole, with Pods that run; one somewhere else; or why there is none.
+ * Identifies the test that covers a code block of a guide. A string selects a group of files in which a test title
+ * starts with the block's number: the API server tests (guides-*-cases.ts), the router tests (routers-*-cases.ts) or
+ * the e2e tests with real Pods. Otherwise it is an explicit file and title, or the reason why there is no test.
  */
 export type Place = 'here' | 'wire' | 'whole' | Readonly<{ file: string; title: string }> | Readonly<{ not: string }>
-/** `outcome`: whether it works as written, and if not, what is different or who refuses it and why. */
+/**
+ * One code block of a guide. `outcome` states whether it works as written and, if not, what must change or what rejects
+ * it and why.
+ */
 type Block = readonly [id: string, what: string, outcome: string, ...places: readonly Place[]]
 
-/** How many blocks each guide has. */
+/** Number of code blocks in each of the five guides. */
 export const COUNTS = [26, 23, 22, 13, 20] as const
 
 const world = (title: string): Place => ({ file: 'test/worlds/guides.test.ts', title })
@@ -17,40 +24,40 @@ const not = (why: string): Place => ({ not: why })
 
 const INSTALLED: Place = {
   file: 'test/cluster/manifests.test.ts',
-  title: 'one `kubectl apply -f` installs everything, without a warning',
+  title: 'one kubectl apply of the install manifests creates every object without a warning',
 }
 const story = (title: string): Place => ({ file: 'lab/whole-cluster/cluster-story.ts', title })
 const ADOPTED: Place = {
   file: 'test/cluster/switch-over.long.test.ts',
   title:
-    'Services are taken over as they stand, also when a silence would be said; the configuration is kept for restarts',
+    'the controller adopts Services from MetalLB without writing them, even if no speaker reports them, and stores the last valid configuration',
 }
 const BY_HELM: Place = {
   file: 'test/cluster-whole/chart-cases.ts',
-  title: 'the first pool is applied together with the installation, and its first address answers within 20 s',
+  title: 'a pool applied during helm install gets its first address announced within 20 s',
 }
 const BY_HELM_WITH_VALUES: Place = {
   file: 'test/cluster-whole/chart-cases.ts',
-  title: 'what is uninstalled leaves the pool and the address, and an installation with a guide’s values takes them up',
+  title: 'helm uninstall keeps the pool and the address, and a new installation with a guide’s values adopts them',
 }
 const rendered = (title: string): Place => ({ file: 'test/build/guides.test.ts', title })
-const REPOSITORY = rendered('0.1, 2.2, 4.4: a repository of the released chart is added, updated and found')
-const CLUSTER = rendered('0.2, 0.3, 0.4: the clusters have the objects that guides name, and no container for FRR')
-const VALUES = rendered('4.3: old names of values work, and what has no effect is named')
+const REPOSITORY = rendered('0.1, 2.2, 4.4: helm repo add, update and template work with the released chart repository')
+const CLUSTER = rendered('0.2, 0.3, 0.4: the chart renders the objects that the guides name, without an FRR container')
+const VALUES = rendered('4.3: the chart accepts legacy value names and prints notices for values without effect')
 const drawn = (title: string): Place => ({ file: 'test/cluster/dashboards-cases.ts', title })
-const FAILURES: Place = { file: 'test/cluster/alerts-failures.ts', title: 'a router ends' }
+const FAILURES: Place = { file: 'test/cluster/alerts-failures.ts', title: 'alerts when a router stops' }
 const SLOW: Place = {
   file: 'test/cluster/alerts-slow.long.test.ts',
-  title: 'a Service stays without an address for five minutes',
+  title: 'MetalLBAllocationFailure fires when a Service has no address for five minutes',
 }
 const scraped = (title: string): Place => ({ file: 'test/cluster/alerts-monitors-cases.ts', title })
 const HEALTH: Place = {
   file: 'test/lab/health-cases.ts',
-  title: 'it fails on the leader: the next one answers; passes again: it is back; fails everywhere: as without it',
+  title: "the address moves when the owner's health check fails, and returns when it passes or fails on every node",
 }
 const PARTITION: Place = {
   file: 'test/lab/failover-network-cases.ts',
-  title: 'the switch is cut in two: each side answers for all; joined again, one owner within two seconds',
+  title: 'both sides of a partition announce every address, and the split brain ends within 2 s of healing',
 }
 
 export const BLOCKS: readonly Block[] = [
@@ -66,7 +73,7 @@ export const BLOCKS: readonly Block[] = [
   ['0.10', 'routers of cluster b', 'as written', 'here', 'wire'],
   ['0.11', 'routers of cluster c', 'as written', 'here', 'wire'],
   ['0.12', 'apply them', 'as written', 'here', 'wire'],
-  ['0.13', 'external DNS', 'belongs to another program; the API server accepts it', 'here'],
+  ['0.13', 'external DNS', 'configures another component; the API server accepts it', 'here'],
   [
     '0.14',
     'nginx in front of the clusters',
@@ -77,10 +84,10 @@ export const BLOCKS: readonly Block[] = [
   [
     '0.15',
     'its Service',
-    'refused: no pool has the address; with a pool for it, it is given',
+    'refused: no pool contains the address; with such a pool, it is assigned',
     'here',
-    world('a global address that no pool holds is refused'),
-    world('with a pool for it, it is given'),
+    world('multi-cluster guide: a global address that is in no pool is rejected'),
+    world('multi-cluster guide: the global address is assigned when a pool contains it'),
     'wire',
   ],
   [
@@ -90,14 +97,14 @@ export const BLOCKS: readonly Block[] = [
     'here',
     'wire',
   ],
-  ['0.17', 'the same in all clusters', 'as written', 'here', 'wire'],
-  ['0.18', 'a script that watches the clusters', 'corrected: an image with bash', 'here', 'wire'],
+  ['0.17', 'the same application in all clusters', 'as written', 'here', 'wire'],
+  ['0.18', 'a script that monitors the clusters', 'corrected: an image with bash', 'here', 'wire'],
   ['0.19', 'Istio', 'belongs to Istio; without Istio, the API server refuses it', 'here'],
   ['0.20', 'routing in Istio', 'belongs to Istio; without Istio, the API server refuses it', 'here'],
   [
     '0.21',
     'Prometheus of several clusters',
-    'corrected: the rule that joins address and port',
+    'corrected: the relabeling rule that joins address and port',
     'here',
     'wire',
     FAILURES,
@@ -113,8 +120,8 @@ export const BLOCKS: readonly Block[] = [
   ['0.25', 'an address that is not announced', 'as written', 'here', 'wire'],
   [
     '0.26',
-    'from cluster to cluster',
-    'as written, except ping and traceroute: kube-proxy answers these, or does not',
+    'connectivity between clusters',
+    'as written, except ping and traceroute: replies to these depend on kube-proxy',
     'wire',
   ],
 
@@ -124,28 +131,40 @@ export const BLOCKS: readonly Block[] = [
   ['1.4', 'DaemonSet of the speaker', 'corrected: our image', 'here', 'wire'],
   [
     '1.5',
-    'Secret of the member list',
+    'memberlist Secret',
     'as written, before the first controller starts; later the Secret exists already',
     'here',
   ],
-  ['1.6', 'layer 2', 'as written', 'here', world('high availability on layer 2')],
+  [
+    '1.6',
+    'layer 2',
+    'as written',
+    'here',
+    world('high availability guide: a Service gets an address from the Layer 2 pool'),
+  ],
   [
     '1.7',
     'BGP',
     'as written',
     'here',
-    world('high availability by BGP: .0 is skipped, three nodes announce to two routers'),
+    world('high availability guide: the BGP pool skips .0, and three nodes advertise to two routers'),
     'wire',
   ],
   ['1.8', 'labels of nodes', 'as written', 'here', 'wire'],
   [
     '1.9',
-    'where speakers run',
-    'refused by Kubernetes, which wants the whole DaemonSet; as a patch, it works',
+    'node affinity of the speakers',
+    'refused by Kubernetes, which requires a complete DaemonSet; it works as a patch',
     'here',
     'whole',
   ],
-  ['1.10', 'a Service', 'as written', 'here', world('high availability on layer 2')],
+  [
+    '1.10',
+    'a Service',
+    'as written',
+    'here',
+    world('high availability guide: a Service gets an address from the Layer 2 pool'),
+  ],
   [
     '1.11',
     'a node is cordoned and drained',
@@ -158,27 +177,27 @@ export const BLOCKS: readonly Block[] = [
   ['1.13', 'a partition', 'as written, but it cuts nothing: speakers use the network of their node', 'here', PARTITION],
   [
     '1.14',
-    'variables of the member list',
-    'refused by Kubernetes, which wants the whole DaemonSet; as a patch, it works',
+    'memberlist environment variables',
+    'refused by Kubernetes, which requires a complete DaemonSet; it works as a patch',
     'here',
   ],
   ['1.15', 'metrics of sessions', 'corrected: the label `peer` also has the port', 'here', 'wire'],
   [
     '1.16',
-    'a monitor',
+    'a ServiceMonitor',
     'as written',
     'here',
-    scraped('1.16: one monitor for both programs, whose job is a label of their Services'),
+    scraped('1.16: one ServiceMonitor scrapes the controller and the speakers, with the job name from a Service label'),
   ],
   ['1.17', 'alerts', 'as written', FAILURES, SLOW],
-  ['1.18', 'a dashboard', 'as written', drawn('1.18: the dashboard for high availability')],
-  ['1.19', 'a node for infrastructure', 'as written', 'here'],
+  ['1.18', 'a dashboard', 'as written', drawn('1.18: every panel of the high-availability dashboard has data')],
+  ['1.19', 'an infrastructure node', 'as written', 'here'],
   ['1.20', 'disruption budgets', 'as written', 'here', 'whole'],
   [
     '1.21',
     'resources',
     "corrected: as the chart's `controller.resources` and `speaker.resources`",
-    rendered('1.21: both programs have the resources of the guide'),
+    rendered("1.21: the chart applies the guide's resource limits to the controller and the speaker"),
   ],
   [
     '1.22',
@@ -188,59 +207,66 @@ export const BLOCKS: readonly Block[] = [
     'wire',
     'whole',
   ],
-  ['1.23', 'commands to look around', 'as written', 'here'],
+  ['1.23', 'troubleshooting commands', 'as written', 'here'],
 
   ['2.1', 'install from manifests', 'corrected: our file of the same name', INSTALLED, ADOPTED],
   ['2.2', 'install by Helm', "corrected: the repository's address is ours", REPOSITORY, BY_HELM],
-  ['2.3', 'what is installed', 'as written', 'here', story('the project is installed')],
+  ['2.3', 'verify the installation', 'as written', 'here', story('metallb-ts is installed')],
   ['2.4', 'two pools', 'as written', 'here'],
   ['2.5', 'apply them', 'as written', 'here'],
   ['2.6', 'three peers', 'as written: only the node that has `sourceAddress` opens sessions', 'here', 'wire'],
   ['2.7', 'apply them', 'as written', 'here'],
-  ['2.8a', 'an advertisement', 'as written', 'here', world('three routers, one advertisement'), 'wire'],
+  [
+    '2.8a',
+    'an advertisement',
+    'as written',
+    'here',
+    world('routers guide: one advertisement reaches three routers'),
+    'wire',
+  ],
   [
     '2.8b',
-    'one that is wider than its pool',
+    'an aggregate that is wider than its pool',
     'refused: the pool is narrower than `aggregationLength`; with a pool as wide, it works',
     'here',
-    world('an aggregate wider than the pool is refused'),
+    world('routers guide: an aggregate that is wider than the pool is rejected'),
     'wire',
   ],
   [
     '2.9',
     'a peer for each node',
-    'as written; refused beside 2.6: two BGPPeers with one address',
+    'as written; refused together with 2.6: two BGPPeers with one address',
     'here',
-    world('a router for each node'),
+    world('routers guide: each node advertises only to its own router'),
     'wire',
   ],
   [
     '2.10',
-    'equal costs',
+    'ECMP',
     'as written',
     'here',
-    world('ECMP: a second advertisement with equal localPref is no conflict'),
+    world('routers guide: a second ECMP advertisement with the same localPref does not conflict'),
     'wire',
   ],
-  ['2.11', 'equal costs on the router', 'as written on FRR; the lines for Cisco were not tried', 'wire'],
+  ['2.11', 'ECMP on the router', 'as written on FRR; the lines for Cisco were not tried', 'wire'],
   [
     '2.12',
     'graceful restart',
     'corrected: with the BFDProfile that it names',
     'here',
-    world('graceful restart without its BFD profile holds the configuration back'),
+    world('routers guide: the graceful restart peer is invalid without its BFDProfile'),
     'wire',
   ],
   [
     '2.13',
     'BFD',
-    'as written; refused beside 2.6: two BGPPeers with one address',
+    'as written; refused together with 2.6: two BGPPeers with one address',
     'here',
-    world('fast failover beside another peer on that address is refused'),
+    world('routers guide: the BFD peer is rejected together with another peer at the same address'),
     'wire',
   ],
-  ['2.14', 'what there is to look at', 'as written', 'here'],
-  ['2.15', 'a script that looks around', 'as written', 'here', 'wire', 'whole'],
+  ['2.14', 'verification commands', 'as written', 'here'],
+  ['2.15', 'a monitoring script', 'as written', 'here', 'wire', 'whole'],
   [
     '2.16',
     'a session that does not come up',
@@ -252,18 +278,27 @@ export const BLOCKS: readonly Block[] = [
   [
     '2.17',
     'an advertisement for some Services',
-    'as written; silent beside 2.8a: their `localPref` differ',
+    'as written; not announced together with 2.8a: their `localPref` values differ',
     'here',
-    world('filtered beside the other one: accepted, and silent for its conflict'),
+    world(
+      'routers guide: a filtered advertisement with a conflicting localPref is accepted, but its Service is not announced',
+    ),
     'wire',
   ],
-  ['2.18', 'one of them', 'as written', 'here', 'wire', world('a filtered advertisement')],
+  [
+    '2.18',
+    'one of those Services',
+    'as written',
+    'here',
+    'wire',
+    world('routers guide: a filtered advertisement announces only the selected Service'),
+  ],
   [
     '2.19',
     'prepending',
-    'refused beside 2.8a: their `localPref` differ; alone, it works',
+    'refused together with 2.8a: their `localPref` values differ; it works alone',
     'here',
-    world('prepending alone: only router-3 hears of it'),
+    world('routers guide: a prepending advertisement on its own reaches only router-3'),
     'wire',
   ],
   ['2.20', 'a policy of the router', 'for a Cisco router, which we do not have; the same policy works on FRR', 'wire'],
@@ -272,17 +307,23 @@ export const BLOCKS: readonly Block[] = [
     'a pinned Service',
     'as written',
     'here',
-    world('a pinned Service announces from its endpoint only'),
+    world('routers guide: a Service pinned to one node is advertised only from that node'),
     'wire',
   ],
   ['2.22', 'a router that fails', 'as written', 'here', 'wire', 'whole'],
 
   ['3.1', 'install from manifests', 'corrected: our file of the same name', INSTALLED, ADOPTED],
-  ['3.2', 'a pool and its advertisement', 'as written', 'here', world('the basics')],
+  [
+    '3.2',
+    'a pool and its advertisement',
+    'as written',
+    'here',
+    world('basics guide: a Service and an ingress get addresses from the Layer 2 pool'),
+  ],
   ['3.3', 'apply them', 'as written', 'here'],
   ['3.4', 'a Deployment', 'as written', 'here'],
   ['3.5', 'apply it', 'as written', 'here'],
-  ['3.6', 'its Service', 'as written', 'here', story('the client gets its pages')],
+  ['3.6', 'its Service', 'as written', 'here', story('the client reaches all Pods')],
   ['3.7', 'apply it', 'as written', 'here'],
   ['3.8', 'get services', 'as written', 'here'],
   [
@@ -290,10 +331,16 @@ export const BLOCKS: readonly Block[] = [
     'BGP',
     'corrected: `peers` has names of BGPPeers, not of hosts',
     'here',
-    world('host names in peers: an address, and no router that sees it'),
+    world("basics guide: hostnames in an advertisement's peers cause a warning and no routes"),
     'wire',
   ],
-  ['3.10', 'one interface', 'as written; refused beside 3.2: two pools with one range', 'here', world('one interface')],
+  [
+    '3.10',
+    'one interface',
+    'as written; refused together with 3.2: two pools with one range',
+    'here',
+    world('basics guide: a pool advertised on one interface assigns an address'),
+  ],
   [
     '3.11',
     'a health check',
@@ -302,14 +349,14 @@ export const BLOCKS: readonly Block[] = [
     HEALTH,
   ],
   ['3.12', 'an Ingress controller', 'as written', 'here'],
-  ['3.13', 'what there is to look at', 'as written', 'here'],
+  ['3.13', 'troubleshooting commands', 'as written', 'here'],
 
-  ['4.1', 'a drawing of the network', 'nothing to run', not('there is nothing to run')],
+  ['4.1', 'a network diagram', 'nothing to run', not('there is nothing to run')],
   [
     '4.2',
-    'a router of Cisco',
+    'a Cisco router',
     'for a Cisco router, which we do not have; the same policy works on FRR',
-    not('no such router is here'),
+    not('no Cisco router is available'),
     'wire',
   ],
   ['4.3', 'values of the chart', 'corrected: without the names of MetalLB’s images', VALUES, BY_HELM_WITH_VALUES],
@@ -319,7 +366,7 @@ export const BLOCKS: readonly Block[] = [
     'pools for both protocols',
     'corrected: with the missing `---`, the Secret and the BFDProfile that it names',
     'here',
-    world('enterprise: pools for both protocols'),
+    world('enterprise guide: the Layer 2 and BGP pools assign an address'),
     'wire',
   ],
   [
@@ -327,11 +374,23 @@ export const BLOCKS: readonly Block[] = [
     'a primary and a secondary router',
     'as written, after 4.10',
     'here',
-    world('enterprise: a primary and a secondary router'),
+    world('enterprise guide: the primary and the secondary router both receive the route'),
     'wire',
   ],
-  ['4.7', 'zones', 'as written', 'here', world('enterprise: zones')],
-  ['4.8', 'classes', 'as written', 'here', world('enterprise: classes, frontends on their own node')],
+  [
+    '4.7',
+    'zones',
+    'as written',
+    'here',
+    world('enterprise guide: each Service gets an address from the pool of its zone'),
+  ],
+  [
+    '4.8',
+    'classes',
+    'as written',
+    'here',
+    world('enterprise guide: Services get addresses by class, and the frontend is announced from its dedicated node'),
+  ],
   [
     '4.9',
     'network policies',
@@ -343,35 +402,53 @@ export const BLOCKS: readonly Block[] = [
   [
     '4.11',
     'a hardened speaker',
-    'refused by Kubernetes, which wants the whole DaemonSet; as a patch, it works',
+    'refused by Kubernetes, which requires a complete DaemonSet; it works as a patch',
     'here',
     'whole',
   ],
   [
     '4.12',
     'monitors',
-    'corrected: `(metallb_.*)` in the relabelling, which else removes all names',
+    'corrected: `(metallb_.*)` in the relabelling, which otherwise removes all metric names',
     'here',
     VALUES,
-    scraped('4.12: a monitor for each program; with a group in its expression, metrics of speakers keep their names'),
+    scraped(
+      '4.12: one ServiceMonitor per component scrapes the speakers only if the relabeling regex has a capture group',
+    ),
   ],
-  ['4.13', 'a dashboard', 'as written', drawn('4.13: the dashboard for an enterprise, with its variable')],
+  [
+    '4.13',
+    'a dashboard',
+    'as written',
+    drawn('4.13: every panel of the enterprise dashboard has data for its namespace variable'),
+  ],
   ['4.14', 'alerts', 'as written', FAILURES, SLOW],
-  ['4.15', 'frontends', 'as written', 'here', world('enterprise: classes, frontends on their own node')],
+  [
+    '4.15',
+    'frontends',
+    'as written',
+    'here',
+    world('enterprise guide: Services get addresses by class, and the frontend is announced from its dedicated node'),
+  ],
   [
     '4.16',
     'databases',
-    'refused: the Services lack the label that the pool asks for; with it, it works',
+    'refused: the Services do not have the label that the pool selects; it works with the label',
     'here',
-    world('enterprise: databases without the label of the pool'),
+    world("enterprise guide: database Services without the pool's label get no address"),
   ],
-  ['4.17', 'a script that looks around', 'as written', 'wire', 'whole'],
+  ['4.17', 'a diagnostic script', 'as written', 'wire', 'whole'],
   ['4.18', 'a session that does not come up', 'as written, with the images whose tag ends in `-debug`', 'wire'],
-  ['4.19', 'layer 2 that does not answer', 'as written, with the images whose tag ends in `-debug`', 'whole'],
+  [
+    '4.19',
+    'a layer 2 address that does not respond',
+    'as written, with the images whose tag ends in `-debug`',
+    'whole',
+  ],
   [
     '4.20',
     'a speaker with more resources',
-    'refused by Kubernetes, which wants the whole DaemonSet; as a patch, it works',
+    'refused by Kubernetes, which requires a complete DaemonSet; it works as a patch',
     'here',
     'whole',
   ],

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The three clusters of the guide to several clusters. */
+/** Builds the manifests for the three clusters of the third-party multi-cluster guide. */
 import { corrected, guide } from './guide-text.ts'
 
-/** The guide writes the same thrice; cluster a stands in the files. */
+/**
+ * Per-cluster values of the multi-cluster guide. The guide repeats its manifests for each cluster; the files hold those
+ * of cluster a.
+ */
 export const CLUSTERS = [
   { letter: 'a', range: '1-192.168.100.50', asn: '64500', localPref: '100', first: '1', chosen: '10' },
   { letter: 'b', range: '51-192.168.100.100', asn: '64502', localPref: '90', first: '51', chosen: '60' },
@@ -10,18 +13,18 @@ export const CLUSTERS = [
 ] as const
 export type GuideCluster = (typeof CLUSTERS)[number]
 
-/** Its pool, and the advertisement by Layer 2. */
+/** Returns the YAML of a cluster's IPAddressPool and L2Advertisement. */
 export const poolOf = ({ letter, range }: GuideCluster): string =>
   guide('0.5-clusters-pool.yaml').replaceAll('cluster-a', `cluster-${letter}`).replace('1-192.168.100.50', range)
 
-/** Its routers, their advertisement and their BFD profile. */
+/** Returns the YAML of a cluster's BGPPeers, BGPAdvertisement and BFDProfile. */
 export const bgpOf = ({ letter, asn, localPref }: GuideCluster): string =>
   guide('0.9-clusters-bgp.yaml')
     .replaceAll('cluster-a', `cluster-${letter}`)
     .replaceAll('64500', asn)
     .replace('localPref: 100', `localPref: ${localPref}`)
 
-/** Its application, which gets the first free address, or chooses one. */
+/** Returns the YAML of a cluster's demo application, which requests `address` or else gets the first free address. */
 export function demoOf({ letter }: GuideCluster, address?: string): string {
   const text = guide('0.16-demo-app.yaml').replaceAll('cluster-a-pool', `cluster-${letter}-pool`)
   if (address === undefined) return text
@@ -29,7 +32,7 @@ export function demoOf({ letter }: GuideCluster, address?: string): string {
   return corrected(text, /^ {4}metallb\.universe\.tf\/address-pool: .*/m, choice)
 }
 
-/** Added where the guide has no pool for the address of the balancer in front of the clusters. */
+/** A pool for the address of the global load balancer in front of the clusters, which the guide omits. */
 export const GLOBAL_POOL = `apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
 metadata: { name: global-lb-pool, namespace: metallb-system }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Where the outcome of a guide's block is shown: the files whose tests have titles that begin with its number. */
+/** Finds the test file that covers each code block of a guide, by the block number at the start of the test titles. */
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Place } from './guide-blocks.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-/** Files of the tests of each kind of place. */
+/** Glob pattern of the test files of each kind. */
 const FILES = {
   here: 'test/cluster/guides-*-cases.ts',
   wire: 'test/cluster/routers-*-cases.ts',
@@ -14,7 +14,7 @@ const FILES = {
 export type Kind = keyof typeof FILES
 export const KINDS: readonly Kind[] = ['here', 'wire', 'whole']
 
-/** Numbers of blocks that the titles of a file's tests begin with. */
+/** Returns the block numbers with which the test titles in a file start. */
 function idsIn(file: string): string[] {
   const titles = readFileSync(join(ROOT, file), 'utf8').matchAll(/^\s*test\([`'"](\d[^:]*): /gm)
   return [...titles].flatMap(([, ids = '']) => ids.split(', '))
@@ -25,14 +25,14 @@ function tested(kind: Kind): ReadonlyMap<string, string> {
   return new Map(files.flatMap((file) => idsIn(file).map((id) => [id, file])))
 }
 
-/** Kind of place → number of a block → the file that shows it, from the root of the project. */
+/** Maps each kind of test and block number to the file that covers the block, relative to the project root. */
 export const SHOWN: Readonly<Record<Kind, ReadonlyMap<string, string>>> = {
   here: tested('here'),
   wire: tested('wire'),
   whole: tested('whole'),
 }
 
-/** The file of a place; null: there is none. */
+/** Returns the test file that covers a guide's code block at this location, or null if there is none. */
 export function fileOf(id: string, place: Place): string | null {
   if (typeof place === 'string') return SHOWN[place].get(id) ?? null
   return 'file' in place ? place.file : null

@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Pauses of the guides' scripts, as long as a test needs them. */
+/** Replaces `sleep` in the guides' shell scripts, so that a test controls how long they wait. */
 import { chmodSync, existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readText } from '../../lab/read-text.ts'
 
 export type Sleep = Readonly<{
-  /** To be put before the others in PATH. */
+  /** Directory that contains the fake `sleep`. Put it first in PATH. */
   directory: string
-  /** How many short pauses there were. */
+  /** Returns the number of short sleeps so far. */
   asked(): number
-  /** Whether the script is in its half minute of this number, from 1. */
+  /** Reports whether the script has started its 30 s sleep with this 1-based index. */
   begun(at: number): boolean
   end(at: number): void
 }>
 
 /**
- * A `sleep` that takes the script's half minutes for what they stand for, "until the change has had its effect": it goes on
- * when the test has seen that. Other pauses are as long as they say; there is one after each time that the script has asked.
- * Its files are in `directory`, which is there.
+ * Writes a fake `sleep` into the existing `directory`. The scripts use `sleep 30` to wait until a change has taken
+ * effect, so that call blocks until the test ends it. Other sleeps, of which one follows each request of the script,
+ * take their real time.
  */
 export function makeSleep(directory: string): Sleep {
   const file = (name: string, at: number) => join(directory, `${name}-${at}`)

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Speakers of a guide's world: each with what the DaemonSet, as it is in the API server, gives its Pod on a node. */
+/**
+ * Runs speakers for the guide tests, each with the environment that the DaemonSet in the API server would give its Pod.
+ */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,14 +14,14 @@ import { ip } from '../lab/wire-namespace.ts'
 import type { GuideWorld } from './guide-world.ts'
 
 const DAEMON_SET = '/apis/apps/v1/namespaces/metallb-system/daemonsets/speaker'
-/** Where the Pods have the ring's key. */
+/** Mount path of the memberlist key in the Pods. */
 const KEY_PATH = '/etc/ml_secret_key'
 const WATCHING_MS = 30_000
 
 export type Surroundings = Readonly<{
-  /** A node's, and its Pod's. */
+  /** Returns the address of a node, which is also that of its speaker Pod. */
   addressOf(node: string): string
-  /** `secretkey` of the Secret, as the API server has it. */
+  /** Returns `secretkey` of the memberlist Secret, base64-encoded as in the API server. */
   secret(): Promise<string>
 }>
 
@@ -28,7 +30,7 @@ type Running = Readonly<{ program: ClusterProgram; runDirectory: string }>
 export class GuideSpeakers {
   readonly #world: GuideWorld
   readonly #surroundings: Surroundings
-  /** By their nodes. */
+  /** Speakers by node name. */
   readonly #running = new Map<string, Running>()
   #starts = 0
 
@@ -37,7 +39,10 @@ export class GuideSpeakers {
     this.#surroundings = surroundings
   }
 
-  /** Makes a node's Pod as its kubelet would show it; this namespace then has its address. */
+  /**
+   * Creates a node's speaker Pod with the status that a kubelet would report, and adds its address to this network
+   * namespace.
+   */
   async addPod(node: string): Promise<void> {
     const { client } = this.#world
     const podIP = this.#surroundings.addressOf(node)
@@ -50,9 +55,9 @@ export class GuideSpeakers {
     await client.patchStatus(pod, { phase: 'Running', podIP, podIPs: [{ ip: podIP }] })
   }
 
-  /** Starts a node's; resolves when it is ready. */
+  /** Starts a node's speaker and resolves when it is ready. */
   async start(node: string): Promise<ClusterProgram> {
-    // Here all have one network, and the controller has it, too.
+    // Use distinct ports, because all speakers and the controller share one network namespace.
     const offset = ++this.#starts
     const args = ['--log-level=info', `--port=${7472 + offset}`, `--health-probe-port=${17_472 + offset}`]
     const runDirectory = scratchDirectory(`run-${node}`)
@@ -62,12 +67,12 @@ export class GuideSpeakers {
     return program
   }
 
-  /** A node's, running or not. */
+  /** Returns a node's speaker process, whether or not it is still running. */
   on(node: string): ClusterProgram {
     return this.#started(node).program
   }
 
-  /** What `/speaker --memberlist-debug` prints in a node's Pod, its lines without what aligns them. */
+  /** Returns the lines that `/speaker --memberlist-debug` prints for a node, without column padding. */
   async tables(node: string): Promise<string[]> {
     const asking = [LAUNCHER, 'speaker', '--memberlist-debug', '--run-dir', this.#started(node).runDirectory]
     const { status, stdout, stderr } = await this.#world.run(asking)
@@ -75,25 +80,25 @@ export class GuideSpeakers {
     return stdout.split('\n').map((line) => line.trim().replaceAll(/ {2,}/g, ' '))
   }
 
-  /** Resolves when those of two nodes watch each other. */
+  /** Waits until the BFD mesh session between two nodes' speakers is up on both sides. */
   async watching(one: string, other: string): Promise<void> {
     const isUp = async (node: string, name: string) =>
       (await this.tables(node)).some((line) => line.startsWith(`${name} `) && line.includes(' up ')) ? true : undefined
     await until(
       () => isUp(one, other),
-      () => `${one} is to watch ${other}`,
+      () => `${one} has no BFD mesh session with ${other}`,
       WATCHING_MS,
     )
     await until(
       () => isUp(other, one),
-      () => `${other} is to watch ${one}`,
+      () => `${other} has no BFD mesh session with ${one}`,
       WATCHING_MS,
     )
   }
 
   #started(node: string): Running {
     const running = this.#running.get(node)
-    assert.ok(running, `there was no speaker on ${node}`)
+    assert.ok(running, `no speaker was started on ${node}`)
     return running
   }
 

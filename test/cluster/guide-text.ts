@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What stands in the guides, written anew in guides/: a file for each block, named by its number. The numbers count the
- * blocks of code in each of the five guides: 0 several clusters, 1 high availability, 2 several routers, 3 basics,
- * 4 an enterprise. Names of images are data: nothing is fetched.
+ * Reads the code blocks of five third-party guides, rewritten in guides/ with one numbered file per block. The first
+ * number is the guide: 0 multi-cluster, 1 high availability, 2 multiple routers, 3 basics, 4 enterprise. Image names
+ * are only data; nothing is pulled.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -10,21 +10,21 @@ import { join } from 'node:path'
 
 const GUIDES = join(import.meta.dirname, 'guides')
 
-/** The text of a guide's block. */
+/** Returns the text of a guide's code block, given its file name. */
 export function guide(name: string): string {
   return readFileSync(join(GUIDES, name), 'utf8')
 }
 
-/** Text with one passage otherwise, as `replace` does it; the passage has to be there. */
+/** Replaces a passage as `String.replace` does, and fails if the text does not change. */
 export function corrected(text: string, from: string | RegExp, to: string): string {
   const result = text.replace(from, to)
-  assert.notEqual(result, text, `there is no ${String(from)} to correct`)
+  assert.notEqual(result, text, `the text does not contain ${String(from)}`)
   return result
 }
 
-/** The documents of YAML text whose text contains all the words. */
+/** Returns the documents of a YAML stream that contain all the given substrings. Fails if there is none. */
 export function only(text: string, ...words: readonly string[]): string {
   const found = text.split(/^---\n/m).filter((document) => words.every((word) => document.includes(word)))
-  assert.ok(found.length > 0, `no document has ${words.join(', ')}`)
+  assert.ok(found.length > 0, `no YAML document contains ${words.join(', ')}`)
   return found.join('---\n')
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A cluster in which the guides' blocks are tried: a real API server, the installation as `kubectl apply -f` makes it, a
- * controller with the rights of its service account and its webhooks on, and kubectl as a user has it.
+ * Provides the cluster in which the guides' code blocks are tested: a real API server, the install manifests applied
+ * with `kubectl apply -f`, a controller with its service account's permissions and webhooks enabled, and a user's
+ * kubectl.
  */
 
 import assert from 'node:assert/strict'
@@ -24,11 +25,11 @@ import { ip, makeWire } from '../lab/wire-namespace.ts'
 import { conditionOf, ipOf } from './controller-stage.ts'
 
 const INSTALLATION = join(import.meta.dirname, '../../deploy/manifests/metallb-native.yaml')
-/** Of this network namespace, where controllers serve their webhooks; nodes have others. */
+/** Address of this network namespace, on which controllers serve their webhooks. Nodes have other addresses. */
 export const ADDRESS = '172.31.0.1'
 const WEBHOOK_PORT = 9443
 const OURS = '/apis/metallb.io/v1beta1/namespaces/metallb-system'
-/** What uses goes before what is used: a BFDProfile in use is not deleted. */
+/** Resources in deletion order. Referencing objects come first, because a BFDProfile in use cannot be deleted. */
 const KINDS = ['l2advertisements', 'bgpadvertisements', 'bgppeers', 'communities', 'ipaddresspools', 'bfdprofiles']
 const PATIENCE_MS = 60_000
 const SILENT = ['--port=0', '--health-probe-port=0']
@@ -38,7 +39,7 @@ type Labels = Readonly<Record<string, string>>
 export type StartOptions = Readonly<{
   args?: readonly string[]
   env?: Readonly<Record<string, string>>
-  /** Where it can be asked; the default is one of its own. */
+  /** Directory of the admin socket. Defaults to a new scratch directory. */
   runDirectory?: string
 }>
 
@@ -47,7 +48,7 @@ export class GuideWorld {
   readonly client: ApiClient
   readonly programs: ClusterProgram[] = []
   readonly #env: NodeJS.ProcessEnv
-  /** Its run directory. */
+  /** Run directory of the most recently started controller. */
   #lastController = ''
 
   constructor(server: ApiServer) {
@@ -65,8 +66,9 @@ export class GuideWorld {
   }
 
   /**
-   * Starts the API server and installs; nothing of ours runs yet. This process has a network namespace of its own.
-   * `isWired`: the address of that one is there already, and the API server is to listen at it, too.
+   * Starts the API server and applies the install manifests, without starting any MetalLB component. The process must
+   * have its own network namespace. `isWired` means that the namespace already has its address, and the API server
+   * should listen on it too.
    */
   static async open({ isWired = false }: { isWired?: boolean } = {}): Promise<GuideWorld> {
     if (!isWired) {
@@ -74,7 +76,7 @@ export class GuideWorld {
       makeWire('eth0', 'far')
       ip('address', 'add', `${ADDRESS}/24`, 'dev', 'eth0')
     }
-    // There is no kube-proxy: the API server calls the webhooks at the Service's endpoint itself.
+    // There is no kube-proxy, so the API server must call the webhooks directly at the Service's endpoint.
     const flags = { 'enable-aggregator-routing': 'true' }
     const server = await startApiServer({ audit: false, flags, ...(isWired && { address: ADDRESS }) })
     const world = new GuideWorld(server)
@@ -89,12 +91,12 @@ export class GuideWorld {
     await this.server.stop()
   }
 
-  /** Creates ready Nodes that own these addresses. */
+  /** Creates ready Nodes with these addresses. */
   async addNodes(nodes: Readonly<Record<string, Readonly<{ address: string; labels?: Labels }>>>): Promise<void> {
     await inParallel(Object.entries(nodes), 4, async ([name, node]) => await createNode(this.client, name, node))
   }
 
-  /** Starts a controller; resolves when it leads and its webhooks are called. */
+  /** Starts a controller. Resolves when it is the leader and the API server calls its webhooks. */
   async startController(options: StartOptions = {}): Promise<ClusterProgram> {
     const program = this.start('controller', options)
     await program.said('webhooks are ready', PATIENCE_MS)
@@ -103,7 +105,7 @@ export class GuideWorld {
     return program
   }
 
-  /** Starts a program with the rights of its service account. */
+  /** Starts a controller or speaker with the permissions of its service account. */
   start(name: 'controller' | 'speaker', { args = SILENT, env = {}, ...rest }: StartOptions = {}): ClusterProgram {
     const runDirectory = rest.runDirectory ?? scratchDirectory(name)
     if (name === 'controller') this.#lastController = runDirectory
@@ -113,7 +115,7 @@ export class GuideWorld {
     return program
   }
 
-  /** The installation, as its guide has it. */
+  /** Applies the install manifests as the installation guide describes. */
   async install(): Promise<Outcome> {
     return await this.kubectl('apply', '-f', INSTALLATION)
   }
@@ -122,19 +124,19 @@ export class GuideWorld {
     return await this.run([this.server.kubectl, ...args])
   }
 
-  /** `kubectl apply -f -` of this text. */
+  /** Runs `kubectl apply -f -` with this text as input. */
   async apply(text: string): Promise<Outcome> {
     return await this.run([this.server.kubectl, 'apply', '-f', '-'], text)
   }
 
-  /** The same, where nothing is to be refused. */
+  /** Runs `kubectl apply -f -` with this text as input, and asserts that it succeeds. */
   async applied(text: string): Promise<Outcome> {
     const outcome = await this.apply(text)
     assert.equal(outcome.status, 0, outcome.stderr)
     return outcome
   }
 
-  /** What a guide gives as a part of a DaemonSet, as a patch for the installed one. */
+  /** Applies a guide's partial DaemonSet as a strategic merge patch to the installed speaker DaemonSet. */
   async patchSpeaker(text: string): Promise<Outcome> {
     const file = join(scratchDirectory('patch'), 'patch.yaml')
     writeFileSync(file, text)
@@ -142,36 +144,39 @@ export class GuideWorld {
     return await this.kubectl('patch', ...place, '--type', 'strategic', '--patch-file', file)
   }
 
-  /** A command as the user would give it, with kubectl in its path, to its end. */
+  /** Runs a command to completion as a user would, with kubectl in PATH. */
   async run([program = '', ...args]: readonly string[], input = ''): Promise<Outcome> {
     const { promise, resolve } = Promise.withResolvers<Outcome>()
     const child = execFile(program, args, { env: this.#env, timeout: PATIENCE_MS }, (error, stdout, stderr) => {
       resolve({ status: typeof error?.code === 'number' ? error.code : error ? -1 : 0, stdout, stderr })
     })
-    child.stdin?.on('error', () => {}) // a command that ends early says why on stderr
+    child.stdin?.on('error', () => {}) // A command that exits early reports the reason on stderr.
     child.stdin?.end(input)
     return await promise
   }
 
-  /** Resolves with the first address of a Service when it has one. */
+  /** Waits until the Service has an ingress IP, and returns it. */
   async addressOf(name: string, namespace = 'default'): Promise<string> {
     const place = { path: `/api/v1/namespaces/${namespace}/services`, name }
     return ipOf(await observed(this.client, place, (service) => ipOf(service) !== '', `${name} has an address`))
   }
 
-  /** Resolves when a Service of the default namespace has this address. */
+  /** Waits until a Service in the default namespace has this address. */
   async holds(name: string, address: string): Promise<void> {
     const place = { path: '/api/v1/namespaces/default/services', name }
     await observed(this.client, place, (service) => ipOf(service) === address, `${name} has ${address}`)
   }
 
-  /** Resolves with the Service when its condition AddressAssigned is `status reason`. */
+  /** Waits until the Service's AddressAssigned condition equals `status reason`, and returns the Service. */
   async assigned(name: string, condition: string, namespace = 'default'): Promise<Manifest | undefined> {
     const place = { path: `/api/v1/namespaces/${namespace}/services`, name }
     return await observed(this.client, place, (service) => conditionOf(service) === condition, `${name}: ${condition}`)
   }
 
-  /** Resolves when our events about a Service are these, as `type reason count`, in any order; the API server has its own. */
+  /**
+   * Waits until MetalLB's events for a Service are exactly these, as `type reason count` in any order. Other sources
+   * are ignored.
+   */
   async events(name: string, expected: readonly string[], namespace = 'default'): Promise<void> {
     const { metadata } = await this.client.get(`/api/v1/namespaces/${namespace}/services/${name}`)
     const selector = encodeURIComponent(`involvedObject.uid=${metadata.uid}`)
@@ -183,8 +188,8 @@ export class GuideWorld {
   }
 
   /**
-   * Resolves when the controller that was started last finds no error, or errors with these words. Its ConfigurationState
-   * would not do: that leaves BGP to the speakers.
+   * Waits until the most recently started controller reports no configuration error, or errors that contain all the
+   * substrings. Its ConfigurationState is not enough, because BGP errors are reported only in those of the speakers.
    */
   async configured(result: 'Valid' | 'Invalid', ...words: readonly string[]): Promise<void> {
     let said = ''
@@ -206,14 +211,14 @@ export class GuideWorld {
     await eventually(probe, () => `the configuration is not ${result} (${words.join(', ')}): ${said}`)
   }
 
-  /** Resolves when these pools, and no others, say that they have this many IPv4 addresses to give. */
+  /** Waits until exactly these pools exist and report these numbers of available IPv4 addresses. */
   async available(expected: Readonly<Record<string, number>>): Promise<void> {
     const wanted = sorted(Object.entries(expected).map(([name, count]) => `${name} ${count}`))
     const holds = (pools: ReadonlyMap<string, Manifest>) => sorted([...pools.values()].map(poolText)) === wanted
     await observedAll(this.client, `${OURS}/ipaddresspools`, { holds, what: `pools have ${wanted} addresses left` })
   }
 
-  /** Makes room for the next world: no objects of ours, no LoadBalancer Services, no events. */
+  /** Resets the cluster for the next test by deleting all MetalLB configuration, LoadBalancer Services and events. */
   async clear(): Promise<void> {
     const services = await this.client.list('/api/v1/services?fieldSelector=spec.type=LoadBalancer')
     await inParallel(services.items, 8, async ({ metadata: { namespace, name } }) => {
@@ -223,7 +228,7 @@ export class GuideWorld {
     await this.client.request('DELETE', '/api/v1/namespaces/default/events')
   }
 
-  /** Resolves when the API server calls them: it has learnt of their endpoint and of their authority. */
+  /** Waits until the API server calls the webhooks, which requires that it has seen their endpoint and CA bundle. */
   async webhooksAnswer(): Promise<void> {
     const body = { apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', spec: { addresses: ['x'] } }
     const deadlineMs = performance.now() + PATIENCE_MS

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The guide to high availability, told in its order: its objects over the installation, its programs with nothing but
- * what its Pods give them. guides.long.test.ts runs this file in a network namespace; titles begin with the blocks' numbers.
+ * Follows the third-party high-availability guide in order. Its objects are applied over the installation, and the
+ * components run with only the arguments and environment of their Pods. guides.long.test.ts runs this file in a network
+ * namespace. Titles start with the block numbers.
  */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
@@ -17,10 +18,10 @@ import { GuideWorld } from './guide-world.ts'
 
 const SYSTEM = ['-n', 'metallb-system'] as const
 const STATUSES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/servicel2statuses'
-/** By the order of SHA-256("node#address") among the nodes that may answer for the address. */
+/** Expected announcing node per address, by the order of SHA-256("node#address") among the eligible nodes. */
 const LEADERS = { '192.168.1.100': 'infra-1', '192.168.1.160': 'worker-2' } as const
 const NODES = ['worker-1', 'worker-2', 'worker-3', 'worker-4', 'infra-1', 'infra-2', 'infra-3']
-/** The guide names this file and does not show it. */
+/** The guide refers to this manifest but does not show it. */
 const NEW_SERVICE = `apiVersion: v1
 kind: Service
 metadata: { name: test-new-service }
@@ -62,10 +63,10 @@ const memberKey = async () => String(fieldAt(await readBack('secret', 'memberlis
 const makeKey =
   'kubectl create secret generic memberlist --from-literal=secretkey="$(openssl rand -base64 32)" -n metallb-system'
 
-test('1.5: where the installed controller ran first, its key stays', async () => {
+test('1.5: creating the memberlist Secret fails and keeps the existing key if the controller ran first', async () => {
   const installed = await world.startController({ env: { METALLB_ML_SECRET_NAME: 'memberlist' } })
   const place = { path: '/api/v1/namespaces/metallb-system/secrets', name: 'memberlist' }
-  await observed(world.client, place, (secret) => secret !== undefined, 'the Secret is made')
+  await observed(world.client, place, (secret) => secret !== undefined, 'the Secret is created')
   const made = await memberKey()
   const { status, stderr } = await world.run(['bash', '-c', makeKey])
   assert.equal(status, 1)
@@ -75,12 +76,12 @@ test('1.5: where the installed controller ran first, its key stays', async () =>
   await world.kubectl('delete', 'secret', 'memberlist', ...SYSTEM)
 })
 
-test('1.1, 1.2: its Namespace over the installed one', async () => {
+test("1.1, 1.2: the guide's Namespace applies over the installed one", async () => {
   const { stdout } = await world.applied(guide('1.1-namespace.yaml'))
   assert.equal(stdout, 'namespace/metallb-system configured\n')
 })
 
-test('1.3, 1.4: its Deployment and DaemonSet over the installed ones, with no variable and no volume of ours left', async () => {
+test("1.3, 1.4: the guide's Deployment and DaemonSet apply over the installed ones and leave no installed variable or volume behind", async () => {
   await world.applied(`${guide('1.3-controller.yaml')}---\n${guide('1.4-speaker.yaml')}`)
   const deployed = await containerOf('deployment', 'controller')
   assert.equal(fieldAt(deployed, 'env'), undefined)
@@ -91,13 +92,13 @@ test('1.3, 1.4: its Deployment and DaemonSet over the installed ones, with no va
   assert.deepEqual(fieldAt(container, 'securityContext', 'capabilities'), { add: ['NET_RAW'], drop: ['ALL'] })
 })
 
-test('1.5: where there is none, the Secret is the user’s to make', async () => {
+test('1.5: the user can create the memberlist Secret if none exists', async () => {
   const { status, stdout } = await world.run(['bash', '-c', makeKey])
   assert.deepEqual([status, stdout], [0, 'secret/memberlist created\n'])
   assert.equal(Buffer.from(await memberKey(), 'base64').length, 44)
 })
 
-test('1.3: a controller with these arguments alone leads, serves webhooks, and answers the probes', async () => {
+test("1.3: a controller with only the guide's arguments becomes leader and serves webhooks and metrics", async () => {
   const args = strings(fieldAt(await containerOf('deployment', 'controller'), 'args'))
   controller = await world.startController({ args })
   const answer = await fetch('http://127.0.0.1:7472/metrics')
@@ -107,14 +108,14 @@ test('1.3: a controller with these arguments alone leads, serves webhooks, and a
   assert.notEqual(fieldAt(lease, 'spec', 'holderIdentity') ?? '', '')
 })
 
-test('1.6: pools and advertisements for layer 2', async () => {
+test('1.6: the layer 2 pools and advertisements are accepted', async () => {
   await world.applied(guide('1.6-layer2.yaml'))
   await world.available({ 'primary-pool': 51, 'secondary-pool': 41 })
 })
 
 const nodeOf = (status: Manifest) => String(fieldAt(status, 'status', 'node'))
 
-/** Resolves when one ServiceL2Status of a Service is there, and it names the node; '': none is there. */
+/** Waits until the Service has exactly one ServiceL2Status, for this node. An empty node name means none. */
 async function announcedBy(service: string, node: string): Promise<void> {
   await observedAll(world.client, `${STATUSES}?labelSelector=metallb.io/service-name%3D${service}`, {
     holds: (statuses) => [...statuses.values()].map(nodeOf).join() === node,
@@ -122,7 +123,7 @@ async function announcedBy(service: string, node: string): Promise<void> {
   })
 }
 
-test('1.4, 1.10: speakers with the variables of their Pods alone are a ring; one leads, and the status names it', async () => {
+test("1.4, 1.10: speakers with only the guide's environment form a memberlist and elect a node, which ServiceL2Status shows", async () => {
   const nodes = [LEADERS['192.168.1.100'], LEADERS['192.168.1.160']] as const
   for (const node of nodes) await speakers.addPod(node)
   await Promise.all(nodes.map((node) => speakers.start(node)))
@@ -142,7 +143,7 @@ test('1.4, 1.10: speakers with the variables of their Pods alone are a ring; one
   await leader.said((line) => /announcing/.test(JSON.stringify(line)))
 })
 
-test('1.8: the labels that the second advertisement asks for take effect without a restart', async () => {
+test('1.8: node labels that an L2Advertisement selects take effect without a restart', async () => {
   const second = corrected(guide('1.10-service.yaml'), 'primary-pool', 'secondary-pool')
   await world.client.create(endpointSlice('second', ['worker-1']))
   await world.applied(corrected(second, 'test-lb-service', 'second'))
@@ -158,25 +159,25 @@ test('1.8: the labels that the second advertisement asks for take effect without
   await announcedBy('test-lb-service', LEADERS['192.168.1.100'])
 })
 
-test('1.11: a node that is cordoned goes on announcing', async () => {
+test('1.11: a cordoned node keeps announcing', async () => {
   const node = LEADERS['192.168.1.100']
   assert.equal((await world.kubectl('cordon', node)).stdout, `node/${node} cordoned\n`)
   await world.client.create(endpointSlice('later', ['worker-1']))
   await world.applied(corrected(guide('1.10-service.yaml'), 'test-lb-service', 'later'))
-  await world.addressOf('later') // by now everybody has heard of the node
+  await world.addressOf('later') // By now all components have seen the change to the node.
   await announcedBy('test-lb-service', node)
   await world.kubectl('delete', 'service', 'later')
   assert.equal((await world.kubectl('uncordon', node)).stdout, `node/${node} uncordoned\n`)
 })
 
-test('1.7: peers, profile, pool and advertisement for BGP beside layer 2', async () => {
+test('1.7: BGP peers, BFD profile, pool and advertisement work alongside the layer 2 configuration', async () => {
   assert.equal((await world.applied(guide('1.7-bgp.yaml'))).stdout.trimEnd().split('\n').length, 5)
   await world.configured('Valid')
   await world.applied(corrected(NEW_SERVICE, 'test-new-service', 'plain'))
-  assert.equal(await world.addressOf('plain'), '10.0.100.1', 'the first pool by name, and .0 is one to avoid')
+  assert.equal(await world.addressOf('plain'), '10.0.100.1', 'the first pool by name is used, and .0 is skipped')
 })
 
-test('1.12: without a controller addresses stay, a new Service waits, and what is written of ours is accepted', async () => {
+test('1.12: without a controller, Services keep their addresses, a new Service stays pending, and configuration changes are accepted', async () => {
   assert.equal((await world.kubectl('scale', 'deployment', 'controller', ...SYSTEM, '--replicas=0')).status, 0)
   assert.equal(await controller.stop(), 0)
   const { stdout: kept } = await world.run(['bash', '-c', 'kubectl get svc -A | grep LoadBalancer'])
@@ -189,9 +190,9 @@ test('1.12: without a controller addresses stay, a new Service waits, and what i
   await world.applied(CLASH)
 })
 
-test('1.12: with three of them again it is served at once, nobody has lost an address, and what was written is judged', async () => {
+test('1.12: when three controllers start, the pending Service gets an address, others keep theirs, and earlier changes are validated', async () => {
   assert.equal((await world.kubectl('scale', 'deployment', 'controller', ...SYSTEM, '--replicas=3')).status, 0)
-  // They have one network here, in which one of them can serve.
+  // The replicas share one network namespace, so only one of them can listen on the ports.
   const others = ['--port=0', '--health-probe-port=0', '--webhook-mode=disabled']
   const three = [world.start('controller'), ...[others, others].map((args) => world.start('controller', { args }))]
   await Promise.any(three.map(async (replica) => await replica.said('leading')))
@@ -207,7 +208,7 @@ test('1.12: with three of them again it is served at once, nobody has lost an ad
   await world.applied(guide('1.6-layer2.yaml'))
 })
 
-test('1.9, 1.14: part of a DaemonSet is no DaemonSet, and is a patch for one', async () => {
+test('1.9, 1.14: a partial DaemonSet is rejected as an object but works as a patch', async () => {
   for (const file of ['1.9-speaker-affinity.yaml', '1.14-speaker-members.yaml']) {
     for (const verb of ['create', 'apply']) {
       const { status, stderr } = await world.run(['kubectl', verb, '-f', '-'], guide(file))
@@ -239,7 +240,7 @@ test('1.9, 1.14: part of a DaemonSet is no DaemonSet, and is a patch for one', a
   assert.equal(values.get('METALLB_ML_LABELS'), 'app=metallb,component=speaker')
 })
 
-test('1.14, 1.23: speakers that are started anew follow these variables, and print members, states and leaders', async () => {
+test('1.14, 1.23: restarted speakers use the memberlist environment variables, and print members, states and leaders', async () => {
   const nodes = ['infra-1', 'worker-2'] as const
   const settings = { tcpTimeout: '10s', pushPullInterval: '30s', gossipInterval: '200ms', suspicionMult: 4 }
   for (const node of nodes) {
@@ -269,12 +270,12 @@ test('1.14, 1.23: speakers that are started anew follow these variables, and pri
   }
 })
 
-test('1.13: a network policy', async () => {
+test("1.13: the guide's NetworkPolicy is accepted", async () => {
   await world.applied(guide('1.13-partition.yaml'))
   await world.kubectl('delete', 'networkpolicy', 'simulate-partition', ...SYSTEM)
 })
 
-test('1.15, 1.16: what a monitor selects: the Services of both programs by label and name of the port', async () => {
+test("1.15, 1.16: the controller and speaker Services have the label and port name that the guide's ServiceMonitor selects", async () => {
   const { status, stderr } = await world.apply(guide('1.16-service-monitor.yaml'))
   assert.equal(status, 1)
   assert.match(stderr, /no matches for kind "ServiceMonitor"/)
@@ -288,7 +289,7 @@ test('1.15, 1.16: what a monitor selects: the Services of both programs by label
   assert.deepEqual(monitored, ['controller monitoring 7472', 'speaker monitoring 7472'])
 })
 
-test('1.19: a label and a taint for a node, which neither program tolerates', async () => {
+test('1.19: the infrastructure node gets a label and a taint that neither controller nor speaker tolerates', async () => {
   await world.applied(guide('1.19-infra-node.yaml'))
   const { metadata, spec } = await world.client.get('/api/v1/nodes/infra-1')
   assert.equal(metadata.labels?.['node-role.kubernetes.io/infra'], '')
@@ -303,7 +304,7 @@ test('1.19: a label and a taint for a node, which neither program tolerates', as
   }
 })
 
-test('1.20: disruption budgets that select the Pods of both programs', async () => {
+test("1.20: the guide's PodDisruptionBudgets select the controller and speaker Pods", async () => {
   await world.applied(guide('1.20-disruption-budgets.yaml'))
   for (const [kind, name] of [
     ['deployment', 'controller'],
@@ -322,7 +323,7 @@ const workload = (kind: string, name: string): Manifest => ({
   metadata: { name, namespace: 'metallb-system' },
 })
 
-test('1.22: the script that checks health, as written and corrected, while one Service waits', async () => {
+test('1.22: the health check script runs as written, and reports a pending Service once corrected', async () => {
   await world.client.patchStatus(workload('Deployment', 'controller'), { replicas: 3, readyReplicas: 2 })
   const pods = { currentNumberScheduled: 3, desiredNumberScheduled: 3, numberMisscheduled: 0, numberReady: 3 }
   await world.client.patchStatus(workload('DaemonSet', 'speaker'), pods)
@@ -343,7 +344,7 @@ test('1.22: the script that checks health, as written and corrected, while one S
   assert.match(stdout, /^WARNING: 1 LoadBalancer services are pending external IPs$/m)
 })
 
-test('1.23: what there is to look at', async () => {
+test('1.23: the troubleshooting commands find the expected log words and objects', async () => {
   const said = speakers.on('infra-1').lines.map((line) => JSON.stringify(line))
   for (const word of ['leader', 'announce', 'arp'])
     assert.ok(
@@ -362,7 +363,7 @@ test('1.23: what there is to look at', async () => {
   assert.match(stdout, /^default +test-lb-service .* 192\.168\.1\.100 .* app=test-app$/m)
 })
 
-test('1.3, 1.4: the installation over them, as over MetalLB, with nothing to delete first', async () => {
+test("1.3, 1.4: the install manifests apply over the guide's workloads, as over MetalLB, without deleting anything first", async () => {
   const { status, stdout, stderr } = await world.install()
   assert.equal(status, 0, stderr)
   assert.match(

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The guide to several clusters, one after the other. guides.long.test.ts runs this file; titles begin with the blocks' numbers. */
+/**
+ * Follows the third-party multi-cluster guide, one cluster at a time. guides.long.test.ts runs this file. Titles start
+ * with the block numbers.
+ */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { namespace } from '../../lab/cluster/objects.ts'
@@ -20,7 +23,7 @@ after(async () => await world.close())
 for (const cluster of CLUSTERS) {
   const { letter, first, chosen } = cluster
 
-  test(`0.5, 0.6, 0.7, 0.8: the pool of cluster ${letter}`, async () => {
+  test(`0.5, 0.6, 0.7, 0.8: the pool of cluster ${letter} is created and has 50 available addresses`, async () => {
     await world.clear()
     const { stdout } = await world.applied(poolOf(cluster))
     const [pool, advertisement] = [`cluster-${letter}-pool`, `cluster-${letter}-l2`]
@@ -38,7 +41,7 @@ for (const cluster of CLUSTERS) {
     )
   })
 
-  test(`0.9, 0.10, 0.11, 0.12: the routers of cluster ${letter}, their profile last`, async () => {
+  test(`0.9, 0.10, 0.11, 0.12: the BGP configuration of cluster ${letter} is valid although its BFDProfile is applied last`, async () => {
     const { stdout } = await world.applied(bgpOf(cluster))
     assert.deepEqual(stdout.trimEnd().split('\n'), [
       'bgppeer.metallb.io/router-1 created',
@@ -55,13 +58,13 @@ for (const cluster of CLUSTERS) {
     await world.events('demo-app', ['Normal IPAllocated 1', 'Warning deprecatedAnnotation 1'])
   })
 
-  test(`0.16, 0.17: cluster ${letter}, with an address that it chooses`, async () => {
+  test(`0.16, 0.17: the application of cluster ${letter} gets the address that it requests`, async () => {
     await world.applied(demoOf(cluster, `192.168.100.${chosen}`))
     await world.holds('demo-app', `192.168.100.${chosen}`)
   })
 }
 
-test('0.25: what there is to look at when an address is not announced', async () => {
+test('0.25: the troubleshooting commands for an unannounced address show the pool and the Service', async () => {
   const pools = await world.kubectl('get', 'ipaddresspools', '-n', 'metallb-system', '-o', 'yaml')
   assert.match(pools.stdout, /^ {4}- 192\.168\.100\.101-192\.168\.100\.150$/m)
   const template =
@@ -70,18 +73,18 @@ test('0.25: what there is to look at when an address is not announced', async ()
   assert.deepEqual([status, stdout], [0, 'default/demo-app: 192.168.100.110\n'])
 })
 
-test('0.5, 0.6, 0.7: all three in one cluster do not overlap', async () => {
+test('0.5, 0.6, 0.7: the pools of all three clusters do not overlap when applied to one cluster', async () => {
   await world.clear()
   await world.applied(CLUSTERS.map(poolOf).join('---\n'))
   await world.available({ 'cluster-a-pool': 50, 'cluster-b-pool': 50, 'cluster-c-pool': 50 })
   await world.configured('Valid')
 })
 
-test('0.13: an external DNS', async () => {
+test('0.13: the API server accepts the ExternalDNS manifests', async () => {
   assert.equal((await world.applied(guide('0.13-external-dns.yaml'))).stdout.trimEnd().split('\n').length, 4)
 })
 
-test('0.15: an address of no pool is refused, in events and condition', async () => {
+test('0.15: a request for an address outside all pools fails, with an event and a condition', async () => {
   await world.clear()
   await world.applied(poolOf(CLUSTERS[0]))
   await world.applied(guide('0.15-global-lb.yaml'))
@@ -89,7 +92,7 @@ test('0.15: an address of no pool is refused, in events and condition', async ()
   await world.events('global-lb', ['Warning AllocationFailed 1'], 'global-lb')
 })
 
-test('0.15: with a pool for it, it is given, and the old annotation told once', async () => {
+test('0.15: the address is assigned once a pool contains it, and the deprecated annotation is reported once', async () => {
   await world.applied(GLOBAL_POOL)
   assert.equal(await world.addressOf('global-lb', 'global-lb'), '192.168.100.200')
   await world.assigned('global-lb', 'True Assigned', 'global-lb')
@@ -97,7 +100,7 @@ test('0.15: with a pool for it, it is given, and the old annotation told once', 
   await world.events('global-lb', all, 'global-lb')
 })
 
-test('0.14, 0.18: files of other programs, for which their namespace has to be there', async () => {
+test('0.14, 0.18: the nginx and health check manifests are accepted only if their namespace exists', async () => {
   const nginx = guide('0.14-nginx-global-lb.yaml')
   const { status, stderr } = await world.apply(corrected(nginx, 'namespace: global-lb', 'namespace: forgotten'))
   assert.equal(status, 1)
@@ -106,7 +109,7 @@ test('0.14, 0.18: files of other programs, for which their namespace has to be t
   await world.applied(guide('0.18-health-check.yaml'))
 })
 
-test('0.19, 0.20: kinds of Istio are nobody’s here', async () => {
+test('0.19, 0.20: the API server rejects Istio kinds when Istio is not installed', async () => {
   for (const [name, kind] of [
     ['0.19-istio-operator.yaml', 'IstioOperator'],
     ['0.20-istio-traffic.yaml', 'VirtualService'],
@@ -117,7 +120,7 @@ test('0.19, 0.20: kinds of Istio are nobody’s here', async () => {
   }
 })
 
-test('0.21, 0.22: what Prometheus and Grafana read', async () => {
+test('0.21, 0.22: the API server accepts the Prometheus and Grafana ConfigMaps', async () => {
   await world.client.create(namespace('monitoring'))
   await world.applied(guide('0.21-prometheus.yaml'))
   await world.applied(guide('0.22-grafana.yaml'))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The guide for an enterprise, a world a section. guides.long.test.ts runs this file; titles begin with the blocks' numbers. */
+/**
+ * Follows the third-party enterprise guide, resetting the cluster for each section. guides.long.test.ts runs this file.
+ * Titles start with the block numbers.
+ */
 import assert from 'node:assert/strict'
 import { after, before, beforeEach, test } from 'node:test'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
@@ -9,7 +12,7 @@ import { conditionOf } from './controller-stage.ts'
 import { corrected, guide, only } from './guide-text.ts'
 import { GuideWorld } from './guide-world.ts'
 
-/** What a section calls for but does not make. */
+/** Objects that a section of the guide requires but does not create. */
 const EVERYWHERE = `apiVersion: metallb.io/v1beta1
 kind: L2Advertisement
 metadata: { name: all, namespace: metallb-system }
@@ -45,7 +48,7 @@ beforeEach(async () => {
   await world.kubectl('delete', 'secret', '-n', 'metallb-system', '--ignore-not-found', ...names)
 })
 
-/** A Service like many others, with what is added to its metadata. */
+/** Returns the YAML of a minimal LoadBalancer Service with additional metadata. */
 const plain = (name: string, metadata = '') => `apiVersion: v1
 kind: Service
 metadata: { name: ${name}${metadata} }
@@ -73,7 +76,7 @@ async function makePeerSecrets(): Promise<void> {
   }
 }
 
-test('4.5: as written, two objects in one document: the last keys win, and there is no L2Advertisement', async () => {
+test('4.5: as written, a missing document separator merges two objects, so no L2Advertisement is created', async () => {
   await makeSecret('bgp-auth', 'secret')
   const [pool, advertisement, ...rest] = guide('4.5-pools.yaml').split('---\n')
   const asWritten = [pool, `${advertisement}${rest[0]}`, ...rest.slice(1)].join('---\n')
@@ -87,7 +90,7 @@ test('4.5: as written, two objects in one document: the last keys win, and there
   ])
 })
 
-test('4.5: corrected, pools for both protocols; the first automatic one is by name', async () => {
+test('4.5: once corrected, layer 2 and BGP pools both work, and automatic assignment uses the first pool by name', async () => {
   await makeSecret('bgp-auth', 'secret')
   const { stdout } = await world.applied(`${guide('4.5-pools.yaml')}---\n${PROFILE}`)
   assert.match(stdout, /^l2advertisement\.metallb\.io\/layer2-advertisement created$/m)
@@ -99,7 +102,7 @@ test('4.5: corrected, pools for both protocols; the first automatic one is by na
   await world.configured('Valid')
 })
 
-test('4.6, 4.10: without the Secrets the configuration is not in use, with them it is', async () => {
+test('4.6, 4.10: the configuration is invalid until the BGP password Secrets exist', async () => {
   await world.applied(`${guide('4.6-peers.yaml')}---\n${CORE}`)
   await world.configured('Invalid', 'bgp-auth-primary')
   await makePeerSecrets()
@@ -108,7 +111,7 @@ test('4.6, 4.10: without the Secrets the configuration is not in use, with them 
   assert.equal(await world.addressOf('plain'), '10.0.3.200')
 })
 
-test('4.6: its primary router is refused beside that of 4.5, at the same address', async () => {
+test('4.6: the webhook denies the primary router because the peer of 4.5 has the same address', async () => {
   await world.applied(guide('4.5-pools.yaml'))
   const { status, stdout, stderr } = await world.apply(guide('4.6-peers.yaml'))
   assert.equal(status, 1)
@@ -121,7 +124,7 @@ test('4.6: its primary router is refused beside that of 4.5, at the same address
   ])
 })
 
-test('4.7: pools for zones, chosen by the label of a Service', async () => {
+test("4.7: a Service's zone label selects its pool", async () => {
   await world.applied(guide('4.7-zones.yaml'))
   const labelled = (zone: string) => plain(`in-${zone}`, `, labels: { metallb.io/zone: ${zone} }`)
   await world.applied([labelled('zone-a'), labelled('zone-b'), plain('nowhere')].join('---\n'))
@@ -131,7 +134,7 @@ test('4.7: pools for zones, chosen by the label of a Service', async () => {
   await world.events('nowhere', ['Warning AllocationFailed 1'])
 })
 
-test('4.7, 4.8: beside the pools of 4.5 they are refused, the rest of their files is not', async () => {
+test('4.7, 4.8: the webhook denies the pools that overlap those of 4.5 and admits the other objects', async () => {
   await world.applied(guide('4.5-pools.yaml'))
   const zones = await world.apply(guide('4.7-zones.yaml'))
   assert.deepEqual([zones.status, zones.stdout], [1, 'l2advertisement.metallb.io/zone-aware-advertisement created\n'])
@@ -143,12 +146,12 @@ test('4.7, 4.8: beside the pools of 4.5 they are refused, the rest of their file
   assert.match(classes.stdout, /^ipaddresspool\.metallb\.io\/external-pool created\nservice\/internal-app created$/m)
 })
 
-test('4.8, 4.15: classes under metallb.io/ are ours without a flag', async () => {
+test('4.8, 4.15: load balancer classes under metallb.io/ are handled without a flag', async () => {
   await world.applied(`${guide('4.8-classes.yaml')}---\n${EVERYWHERE}`)
   assert.equal(await world.addressOf('internal-app'), '10.0.3.100')
   await world.applied(guide('4.15-frontends.yaml'))
   assert.equal(await world.addressOf('web-frontend-lb'), '192.168.1.100')
-  assert.equal(await world.addressOf('api-gateway-lb'), '10.0.3.101', 'internal-app shares its address with nobody')
+  assert.equal(await world.addressOf('api-gateway-lb'), '10.0.3.101', 'internal-app does not share its address')
   for (const name of ['internal-app', 'web-frontend-lb', 'api-gateway-lb'])
     await world.events(name, ['Normal IPAllocated 1'])
 })
@@ -156,14 +159,14 @@ test('4.8, 4.15: classes under metallb.io/ are ours without a flag', async () =>
 const isUnannounced = (service: Manifest | undefined) =>
   conditionOf(service, 'Announced') === 'False noMatchingAdvertisement'
 
-test('4.8: with no advertisement, as written, there is an address and a condition that nobody announces it', async () => {
+test('4.8: as written, without an advertisement, the Service gets an address and reports that it is not announced', async () => {
   await world.applied(guide('4.8-classes.yaml'))
   assert.equal(await world.addressOf('internal-app'), '10.0.3.100')
   const place = { path: '/api/v1/namespaces/default/services', name: 'internal-app' }
-  await observed(world.client, place, isUnannounced, 'nobody announces it')
+  await observed(world.client, place, isUnannounced, 'the Service reports noMatchingAdvertisement')
 })
 
-test('4.16: databases without the label of the pool are refused, and the message names the label', async () => {
+test("4.16: allocation fails for database Services without the pool's label, and the message names the label", async () => {
   await world.applied(`${guide('4.8-classes.yaml')}---\n${EVERYWHERE}`)
   await world.applied(guide('4.16-databases.yaml'))
   for (const name of ['postgresql-primary-lb', 'postgresql-readonly-lb']) {
@@ -175,14 +178,14 @@ test('4.16: databases without the label of the pool are refused, and the message
   for (const message of told) assert.match(message, /metallb\.io\/class/)
 })
 
-test('4.16: with the label they get what they ask for', async () => {
+test("4.16: database Services with the pool's label get their requested addresses", async () => {
   await world.applied(`${guide('4.8-classes.yaml')}---\n${EVERYWHERE}`)
   await world.applied(guide('4.16-databases.yaml').replaceAll(/^ {2}annotations:/gm, `${INTERNAL_LABEL}$&`))
   assert.equal(await world.addressOf('postgresql-primary-lb'), '10.0.3.110')
   assert.equal(await world.addressOf('postgresql-readonly-lb'), '10.0.3.111')
 })
 
-test('4.9: network policies, as written and with the webhooks’ caller and the API server let through', async () => {
+test('4.9: the NetworkPolicies select the MetalLB Pods, and are accepted as written and with API server traffic allowed', async () => {
   await world.applied(guide('4.9-network-policies.yaml'))
   const open = corrected(
     guide('4.9-network-policies.yaml'),
@@ -213,7 +216,7 @@ for (const [block, file, name] of [
   ['4.11', '4.11-speaker-hardened.yaml', 'metallb-speaker-hardened'],
   ['4.20', '4.20-speaker-optimized.yaml', 'metallb-speaker-optimized'],
 ] as const) {
-  test(`${block}: part of a DaemonSet is no DaemonSet, and is a patch for one`, async () => {
+  test(`${block}: a partial DaemonSet is rejected as an object but works as a patch`, async () => {
     const { status, stderr } = await world.apply(guide(file))
     assert.equal(status, 1)
     assert.match(stderr, new RegExp(`"${name}" is invalid`))
@@ -225,13 +228,17 @@ for (const [block, file, name] of [
   })
 }
 
-test('4.11, 4.20: what the patches make of the speaker', async () => {
+test('4.11, 4.20: the patched speaker DaemonSet has the expected security context, mounts and scheduling', async () => {
   const { stdout } = await world.kubectl('get', 'daemonset', 'speaker', '-n', 'metallb-system', '-o', 'json')
   const { spec } = JSON.parse(stdout).spec.template
   const [container] = spec.containers
   assert.equal(spec.securityContext.runAsUser, 65_534)
-  assert.equal(container.securityContext.runAsUser, 0, 'as its own user it would not be given NET_RAW')
-  assert.equal(container.securityContext.runAsNonRoot, false, 'or the kubelet would refuse a container that is root')
+  assert.equal(container.securityContext.runAsUser, 0, 'a non-root user would not get NET_RAW')
+  assert.equal(
+    container.securityContext.runAsNonRoot,
+    false,
+    'otherwise the kubelet would reject a container that runs as root',
+  )
   const mounts = new Set(container.volumeMounts.map(({ mountPath }: { mountPath: string }) => mountPath))
   for (const path of ['/tmp', '/var/run/frr', '/etc/ml_secret_key']) assert.ok(mounts.has(path), path)
   assert.deepEqual(spec.nodeSelector, { 'kubernetes.io/os': 'linux', 'metallb.io/speaker': 'enabled' })
@@ -239,7 +246,7 @@ test('4.11, 4.20: what the patches make of the speaker', async () => {
   assert.equal(spec.priorityClassName, 'system-node-critical')
 })
 
-test('4.12: monitors of an operator that is not there are nobody’s', async () => {
+test('4.12: the API server rejects ServiceMonitors when the Prometheus operator is not installed', async () => {
   const { status, stderr } = await world.apply(guide('4.12-service-monitors.yaml'))
   assert.equal(status, 1)
   assert.match(stderr, /no matches for kind "ServiceMonitor" in version "monitoring\.coreos\.com\/v1"/)

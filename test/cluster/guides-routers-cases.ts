@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The guide to BGP with several routers. guides.long.test.ts runs this file; titles begin with the blocks' numbers. */
+/**
+ * Follows the third-party guide to BGP with multiple routers. guides.long.test.ts runs this file. Titles start with the
+ * block numbers.
+ */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, beforeEach, test } from 'node:test'
@@ -8,7 +11,7 @@ import { corrected, guide, only } from './guide-text.ts'
 import { GuideWorld } from './guide-world.ts'
 
 const PRODUCTION = only(guide('2.8-advertisements.yaml'), 'production-advertisement')
-/** What the guide calls for but does not make. */
+/** A BFDProfile that the guide references but does not create. */
 const DEFAULT_PROFILE = `apiVersion: metallb.io/v1beta1
 kind: BFDProfile
 metadata: { name: default, namespace: metallb-system }
@@ -28,14 +31,14 @@ beforeEach(async () => await world.clear())
 const lines = (text: string) => text.trimEnd().split('\n')
 const columns = (text: string) => lines(text).map((line) => line.trimEnd().split(/ {2,}/))
 
-test('2.3: the kinds that are installed, and no pod without a kubelet', async () => {
+test('2.3: the verification commands list the installed CRDs and succeed without Pods', async () => {
   const { status, stdout } = await world.run(['bash', '-c', 'kubectl get crd | grep metallb'])
   assert.equal(status, 0)
   assert.ok(lines(stdout).length >= 9, stdout)
   assert.equal((await world.kubectl('get', 'pods', '-n', 'metallb-system')).status, 0)
 })
 
-test('2.4, 2.5: two pools with eleven addresses each', async () => {
+test('2.4, 2.5: both pools are created with eleven available addresses each', async () => {
   await world.applied(guide('2.4-pools.yaml'))
   await world.available({ 'development-pool': 11, 'production-pool': 11 })
   const { stdout } = await world.kubectl('get', 'ipaddresspools', '-n', 'metallb-system')
@@ -46,7 +49,7 @@ test('2.4, 2.5: two pools with eleven addresses each', async () => {
   ])
 })
 
-test('2.6, 2.7, 2.14: three peers with one source address; kubectl shows them', async () => {
+test('2.6, 2.7, 2.14: three BGPPeers with one source address are accepted and shown by kubectl', async () => {
   await world.applied(guide('2.4-pools.yaml') + '---\n' + PRODUCTION)
   assert.equal(lines((await world.applied(guide('2.6-peers.yaml'))).stdout).length, 3)
   const peers = await world.kubectl('get', 'bgppeers', '-n', 'metallb-system')
@@ -67,7 +70,7 @@ test('2.6, 2.7, 2.14: three peers with one source address; kubectl shows them', 
   assert.match(services.stdout, /^default +critical-service +LoadBalancer +[\d.]+ +192\.168\.1\.240 /)
 })
 
-test('2.16: the log has a line with bgp for a peer, and describe shows it', async () => {
+test('2.16: the controller logs a line containing bgp for a BGPPeer, and kubectl describe shows the peer', async () => {
   await world.applied(guide('2.6-peers.yaml'))
   await controller.said(({ msg, object }) => /bgp/i.test(msg) && String(object).endsWith('/router-1'))
   const { status, stdout } = await world.kubectl('describe', 'bgppeer', '-n', 'metallb-system', 'router-1')
@@ -75,7 +78,7 @@ test('2.16: the log has a line with bgp for a peer, and describe shows it', asyn
   assert.match(stdout, /Peer Address: +192\.168\.1\.1$/m)
 })
 
-test('2.8a, 2.8b: an aggregate wider than its pool is refused, the other advertisement is not', async () => {
+test('2.8a, 2.8b: the webhook denies an aggregate that is wider than its pool and admits the other advertisement', async () => {
   await world.applied(guide('2.4-pools.yaml'))
   const { status, stdout, stderr } = await world.apply(guide('2.8-advertisements.yaml'))
   assert.equal(status, 1)
@@ -96,7 +99,7 @@ test('2.8a, 2.8b: an aggregate wider than its pool is refused, the other adverti
   await world.configured('Valid')
 })
 
-test('2.9: a peer for each node is refused beside peers of all nodes at the same addresses', async () => {
+test('2.9: the webhook denies per-node BGPPeers when cluster-wide peers have the same addresses', async () => {
   await world.applied(guide('2.6-peers.yaml'))
   const { status, stdout, stderr } = await world.apply(guide('2.9-node-peers.yaml'))
   assert.deepEqual([status, stdout], [1, ''])
@@ -107,27 +110,27 @@ test('2.9: a peer for each node is refused beside peers of all nodes at the same
   }
 })
 
-test('2.9: alone they are taken', async () => {
+test('2.9: per-node BGPPeers are admitted when applied alone', async () => {
   assert.equal(lines((await world.applied(guide('2.9-node-peers.yaml'))).stdout).length, 3)
 })
 
-test('2.10: a second advertisement with the same localPref is no conflict', async () => {
+test('2.10: a second BGPAdvertisement with the same localPref does not conflict', async () => {
   await world.applied(guide('2.4-pools.yaml') + '---\n' + PRODUCTION)
   await world.applied(guide('2.10-ecmp.yaml'))
 })
 
-test('2.12: a BFD profile that is not there is not the webhook’s to refuse; the configuration waits for it', async () => {
+test('2.12: the webhook admits a BGPPeer with a missing BFDProfile, and the configuration is invalid until the profile exists', async () => {
   await world.applied(guide('2.4-pools.yaml') + '---\n' + guide('2.6-peers.yaml'))
   const { stdout } = await world.applied(guide('2.12-graceful.yaml'))
   assert.equal(stdout, 'bgppeer.metallb.io/router-1 configured\n')
   await world.configured('Invalid', 'BGPPeer router-1', 'there is no BFDProfile default')
   await world.applied(guide('2.18-critical-service.yaml'))
-  assert.equal(await world.addressOf('critical-service'), '192.168.1.240', 'the last configuration is kept')
+  assert.equal(await world.addressOf('critical-service'), '192.168.1.240', 'the last valid configuration stays in use')
   await world.applied(DEFAULT_PROFILE)
   await world.configured('Valid')
 })
 
-test('2.13: a profile and its peer; the peer is refused beside another one at that address', async () => {
+test('2.13: a BFDProfile and its peer are admitted, unless another peer has the same address', async () => {
   assert.equal(lines((await world.applied(guide('2.13-bfd.yaml'))).stdout).length, 2)
   await world.clear()
   await world.applied(guide('2.6-peers.yaml'))
@@ -136,7 +139,7 @@ test('2.13: a profile and its peer; the peer is refused beside another one at th
   for (const word of ['router-1-bfd', 'peersShareAddress', '192.168.1.1']) assert.ok(stderr.includes(word), stderr)
 })
 
-test('2.15: the script that looks around', async () => {
+test('2.15: the monitoring script lists peers, Services and pools', async () => {
   await world.applied([guide('2.4-pools.yaml'), guide('2.6-peers.yaml'), PRODUCTION].join('---\n'))
   await world.applied(guide('2.18-critical-service.yaml'))
   await world.addressOf('critical-service')
@@ -149,9 +152,9 @@ test('2.15: the script that looks around', async () => {
 
 for (const [when, others] of [
   ['alone', ''],
-  ['beside another localPref', `---\n${PRODUCTION}`],
+  ['together with another localPref', `---\n${PRODUCTION}`],
 ] as const) {
-  test(`2.17, 2.18: an advertisement for some Services is taken ${when}, and its Service gets what it asks for`, async () => {
+  test(`2.17, 2.18: an advertisement with a Service selector is admitted ${when}, and its Service gets the requested address`, async () => {
     await world.applied([guide('2.4-pools.yaml'), guide('2.6-peers.yaml')].join('---\n') + others)
     await world.applied(guide('2.17-filtered.yaml'))
     await world.applied(guide('2.18-critical-service.yaml'))
@@ -160,7 +163,7 @@ for (const [when, others] of [
   })
 }
 
-test('2.19: another localPref for the same routes is refused, and taken alone', async () => {
+test('2.19: the webhook denies a second localPref for the same routes, and admits it alone', async () => {
   await world.applied([guide('2.4-pools.yaml'), guide('2.6-peers.yaml'), PRODUCTION].join('---\n'))
   const { status, stderr } = await world.apply(guide('2.19-prepend.yaml'))
   assert.equal(status, 1)
@@ -170,7 +173,7 @@ test('2.19: another localPref for the same routes is refused, and taken alone', 
   await world.applied(guide('2.19-prepend.yaml'))
 })
 
-test('2.21: a pinned Service, and a warning for each of its three old annotations', async () => {
+test('2.21: a pinned Service gets its address and a warning for each of its three deprecated annotations', async () => {
   await world.applied([guide('2.4-pools.yaml'), PRODUCTION].join('---\n'))
   await world.applied(guide('2.21-pinned-service.yaml'))
   assert.equal(await world.addressOf('pinned-service'), '192.168.1.241')
@@ -187,7 +190,7 @@ test('2.21: a pinned Service, and a warning for each of its three old annotation
   )
 })
 
-test('2.22: a peer is led astray and back', async () => {
+test("2.22: a BGPPeer's address can be patched to a wrong value and back", async () => {
   await world.applied(guide('2.6-peers.yaml'))
   for (const value of ['192.168.1.99', '192.168.1.1']) {
     const patch = JSON.stringify([{ op: 'replace', path: '/spec/peerAddress', value }])

@@ -1,18 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What people find in guides to MetalLB, tried with kubectl on a real API server with our programs beside it. In a
- * network namespace for each guide: the API server calls webhooks by the endpoints of a Service, which cannot be loopback
- * addresses.
+ * Runs the commands and manifests of third-party MetalLB guides with kubectl against a real API server and the real
+ * components. Each guide gets a network namespace, because the API server calls webhooks through Service endpoints,
+ * which cannot be loopback addresses.
  */
 import { join } from 'node:path'
 import { suite, test } from 'node:test'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 
-/** In the order of their numbers. */
+/** The guides, in the order of their numbers. */
 const GUIDES = ['clusters', 'availability', 'routers', 'basics', 'enterprise'] as const
 const casesOf = (guide: string) => join(import.meta.dirname, `guides-${guide}-cases.ts`)
 
-// Most of the time is that of API servers that start.
-suite('each guide in a network namespace', { concurrency: 2 }, () => {
-  for (const guide of GUIDES) test(`guides-${guide}-cases.ts`, () => runTestsInNamespace(casesOf(guide)))
+// The guides run concurrently because most of the time is spent starting API servers.
+suite('third-party MetalLB guides against a real API server', { concurrency: 2 }, () => {
+  for (const guide of GUIDES)
+    test(`the manifests and commands of the ${guide} guide have their documented outcome`, () =>
+      runTestsInNamespace(casesOf(guide)))
 })

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Helm and a real API server, without Pods: values that people wrote for MetalLB's chart, the notes, and the way back to
- * MetalLB's chart.
+ * Tests the Helm chart against a real API server without Pods: published values files for MetalLB's chart, the release
+ * notes, and the rollback to MetalLB's chart.
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -36,13 +36,13 @@ function kubectl(args: readonly string[], input = ''): string {
   return execFileSync(server.kubectl, ['--kubeconfig', server.kubeconfig, ...args], { input, encoding: 'utf8' })
 }
 
-/** As Helm 4 applies: on the server, which refuses each field that it does not know. */
+/** Uses server-side apply, as Helm 4 does. The API server then rejects unknown fields. */
 function apply(items: readonly object[], ...flags: readonly string[]): void {
   const list = JSON.stringify({ apiVersion: 'v1', kind: 'List', items })
   kubectl(['apply', '--server-side', '--filename=-', ...flags], list)
 }
 
-/** Lets the API server know a kind of the Prometheus operator, without its schema. */
+/** Builds a schemaless CRD for a kind of the Prometheus operator. */
 function operatorDefinition(kind: string): object {
   const [group, plural] = ['monitoring.coreos.com', `${kind.toLowerCase()}s`]
   const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } }
@@ -52,7 +52,10 @@ function operatorDefinition(kind: string): object {
   return { apiVersion: 'apiextensions.k8s.io/v1', kind: 'CustomResourceDefinition', metadata, spec }
 }
 
-/** The Pod of a workload. Some rules, as for the ports of a host, apply only to Pods. */
+/**
+ * Returns the Pod of a workload, if it has a template. Some validation, such as that of host ports, applies only to
+ * Pods.
+ */
 function podsOf({ metadata, spec }: Manifest): object[] {
   const template = fieldAt(spec, 'template')
   return template ? [{ ...fieldsOf(template), apiVersion: 'v1', kind: 'Pod', metadata }] : []
@@ -65,14 +68,14 @@ for (const { source, values, parent, noticed = [] } of files) {
     assert.deepEqual(notices.toSorted(), noticed)
     const images = new Set(text.match(/(?<=^ +image: )[^:]+(?=:v0\.1\.)/gm))
     assert.deepEqual(images, new Set(['localhost/metallb-ts/controller', 'localhost/metallb-ts/speaker']))
-    // No value changes the definitions, which the next test installs.
+    // Skip the CRDs. No value changes them, and the next test installs them.
     const documents = text.split(/^---$/m).filter((one) => !/^kind: CustomResourceDefinition$/m.test(one))
     const objects = parseAllDocuments(documents.join('---')).flatMap((document): Manifest[] => document.toJS() ?? [])
     apply([...objects, ...objects.flatMap(podsOf)], '--dry-run=server')
   })
 }
 
-/** Helm's notes. */
+/** Runs Helm and returns the NOTES section of its output. */
 function release(...args: readonly string[]): string {
   const said = helm(['--kubeconfig', server.kubeconfig, '--namespace', 'metallb-system', ...args])
   return said.split(/^NOTES:$/m)[1]?.trim() ?? ''
@@ -80,7 +83,7 @@ function release(...args: readonly string[]): string {
 
 const INSTALLED = /^metallb \S+ is installed in the namespace metallb-system\.$/
 
-test('the notes ask for a pool only where there is none yet, and say when metrics change to HTTPS', () => {
+test('the Helm notes suggest a pool only if none exists, and warn when metrics switch to HTTPS', () => {
   const plain = ['--set', 'prometheus.metricsPort=7472']
   assert.match(release('install', 'metallb', CHART, ...plain), /kind: IPAddressPool/)
   const said = release('upgrade', 'metallb', CHART, '--dry-run=server', '--reset-values')
@@ -91,7 +94,7 @@ test('the notes ask for a pool only where there is none yet, and say when metric
   assert.match(release('install', 'metallb', CHART, '--dry-run=server', ...plain), INSTALLED)
 })
 
-test('hand-back goes back to 0.14, whose chart sets a caBundle that a controller owns', async () => {
+test('the plugin reverts to the MetalLB 0.14 chart, which sets a caBundle field that a controller manages', async () => {
   const admin = { server, directory: scratchDirectory('hand-back') }
   const caBundle = readFileSync(server.caFile, 'base64')
   const patch = JSON.stringify({ spec: { conversion: { webhook: { clientConfig: { caBundle } } } } })

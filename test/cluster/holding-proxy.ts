@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Between one program and the API server: holds chosen writes back, as a network does with those of a program that was
- * paused or killed right after it sent them. A write that arrived here goes on even when its sender is gone.
+ * Implements a proxy between one component and the API server that delays selected writes, as a network does when the
+ * sender is paused or killed right after sending them. A write that reached the proxy can be forwarded even if its
+ * sender is gone.
  */
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -16,9 +17,9 @@ type Exchange = Readonly<{ incoming: IncomingMessage; body: Buffer; response: Se
 let proxies = 0
 
 export class HoldingProxy {
-  /** Of the controller's service account, by way of this proxy. */
+  /** Path of a kubeconfig for the controller's service account that points to this proxy. */
   readonly kubeconfig: string
-  /** `METHOD PATH` of everything that went on to the API server. */
+  /** Every request that was forwarded to the API server, as `METHOD PATH`. */
   readonly forwarded: string[] = []
   readonly #target: URL
   readonly #agent: Agent
@@ -46,19 +47,19 @@ export class HoldingProxy {
     writeKubeconfig(this.kubeconfig, { url: `http://127.0.0.1:${port}`, caFile: server.caFile, user })
   }
 
-  /** Holds back what `holds` says yes to (`METHOD PATH`); resolves when the first one is here. */
+  /** Holds the requests (`METHOD PATH`) that match the predicate. Resolves when the first one has arrived. */
   hold(holds: (request: string) => boolean): Promise<void> {
     this.#holds = holds
     return new Promise((resolve) => this.#arrived.push(resolve))
   }
 
-  /** Lets go what is held, and holds nothing more. */
+  /** Forwards all held requests and stops holding new ones. */
   release(): void {
     this.#holds = null
     for (const go of this.#held.splice(0)) go()
   }
 
-  /** What is held never arrives, and nothing more is held. */
+  /** Discards all held requests and stops holding new ones. */
   drop(): void {
     this.#holds = null
     this.#held = []

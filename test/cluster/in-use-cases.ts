@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Addresses that nodes and other hosts use are not allocated: two speakers, a controller and a real API server on real
- * links. ../lab/in-use.long.test.ts runs this file in network namespaces.
+ * Tests that addresses in use by nodes and other hosts are not allocated, with two speakers, a controller and a real
+ * API server on real links. ../lab/in-use.long.test.ts runs this file in network namespaces.
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -76,11 +76,11 @@ async function waitForExplanation(name: string, expected: RegExp): Promise<strin
     output = execFileSync('sh', ['-c', command], { encoding: 'utf8' })
     return expected.test(output) ? output : undefined
   }
-  return await until(explain, () => `explain pool ${name} did not print ${expected}, but ${output}`, TIMEOUT_MS)
+  return await until(explain, () => `explain pool ${name} did not print ${expected}; it printed ${output}`, TIMEOUT_MS)
 }
 
-test('controller: Services that are applied with a new pool do not get the addresses of a live host or a BGPPeer', async () => {
-  // So many addresses on one MAC address look like proxy ARP, and count nevertheless.
+test('the controller skips the addresses of a live host and a BGPPeer for Services that are applied together with a new pool', async () => {
+  // This many addresses on one MAC address resemble proxy ARP, but must still be treated as in use.
   for (const host of [20, 21, 22, 23, 24, 27]) addAddress('client', `192.168.1.${host}/24`)
   const peer = metallb('BGPPeer', 'tor', { myASN: 64500, peerASN: 64501, peerAddress: '192.168.1.25' }, 'v1beta2')
   await apply(scene.server.client, [peer, serviceIn('early', 'new')])
@@ -89,14 +89,14 @@ test('controller: Services that are applied with a new pool do not get the addre
   assert.match(await waitForExplanation('new', /the address of BGPPeer tor/), /the machine 02:00:00:00:00:c8/)
 })
 
-test('controller: a new IPv6 pool is probed, too', async () => {
+test('the controller skips an address in a new IPv6 pool that a host responds for', async () => {
   addAddress('client', '2001:db8::100/64')
   const six = serviceIn('six', 'six', { ipFamilies: ['IPv6'] })
   await apply(scene.server.client, [...layer2Pool('six', '2001:db8::100/120'), six])
   assert.equal(await waitForAddress('six'), '2001:db8::101')
 })
 
-test("controller: addresses on the nodes' interfaces are skipped and explained, except those of kube-proxy", async () => {
+test('the controller skips and explains addresses on node interfaces, except those of kube-proxy', async () => {
   ip('-n', 'node-1', 'link', 'add', 'kube-ipvs0', 'type', 'bridge')
   addAddress('node-1', '198.51.100.3/32', 'kube-ipvs0')
   addAddress('node-1', '198.51.100.1/32')
@@ -110,7 +110,7 @@ test("controller: addresses on the nodes' interfaces are skipped and explained, 
   assert.equal(await waitForAddress('web'), '198.51.100.3')
 })
 
-test('speaker: with --l2-probes=false it reports no probed network, so the controller does not wait', async () => {
+test('a speaker with --l2-probes=false reports no probed network, so the controller does not wait for it', async () => {
   await scene.on('node-1').kill()
   await scene.start('node-1', ['--l2-probes=false'])
   await waitForStatus('node-1', 'probedNetworks', (networks) => networks.length === 0)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What `kubectl apply -k deploy/manifests` makes of a cluster, played without kubelets: the objects, a node that is this
- * network namespace, and the programs as processes with the arguments and variables that their Pods would give them.
+ * Simulates the result of `kubectl apply -k deploy/manifests` without kubelets: the objects, one node that is this
+ * network namespace, and the components as processes with the arguments and environment of their Pods.
  */
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
@@ -16,16 +16,16 @@ import { ip, makeWire } from '../lab/wire-namespace.ts'
 export const NODE = 'node-1'
 const ADDRESS = '10.0.0.1'
 
-/** All objects of the installation. */
+/** All objects of the install manifests. */
 export const installed: readonly Manifest[] = installation()
 
-/** Wires this namespace up as the node, starts the API server and applies the installation. */
+/** Configures this network namespace as the node, starts the API server and applies the install manifests. */
 export async function install(others: readonly User[] = []): Promise<ApiServer> {
   ip('link', 'set', 'lo', 'up')
   makeWire('eth0', 'far')
   ip('address', 'add', `${ADDRESS}/24`, 'dev', 'eth0')
   const users = [serviceAccount('controller'), serviceAccount('speaker'), ...others]
-  // There is no kube-proxy: the API server calls the webhooks at the Service's endpoint itself.
+  // There is no kube-proxy, so the API server must call the webhooks directly at the Service's endpoint.
   const server = await startApiServer({ users, flags: { 'enable-aggregator-routing': 'true' } })
   await apply(server.client, installed)
   await apply(server.client, [webhookEndpoint(ADDRESS)])
@@ -33,17 +33,17 @@ export async function install(others: readonly User[] = []): Promise<ApiServer> 
   return server
 }
 
-/** One Pod of the installation; ports differ where two Pods have the same network here. */
+/** Options for one simulated Pod. Pods share a network namespace here, so each needs a distinct port. */
 export type PodPlan = Readonly<{
   program: 'controller' | 'speaker'
   name: string
   port: number
   args?: readonly string[]
-  /** Whether its environment lacks the name of the Pod, as in manifests of old. */
+  /** Whether the Pod's name is missing from its environment, as in older manifests. */
   isUnnamed?: boolean
 }>
 
-/** Creates the Pod's object and starts its process with the rights of its service account. */
+/** Creates the Pod object and starts its process with the permissions of its service account. */
 export async function startPod(
   server: ApiServer,
   { program, name, port, args = [], isUnnamed = false }: PodPlan,
@@ -51,7 +51,7 @@ export async function startPod(
   const pod = { program, name, node: NODE, address: ADDRESS }
   await createPod(server, pod)
   const flags = ['--kubeconfig', server.kubeconfigFor(program), '--run-dir', scratchDirectory(name)]
-  // Metrics by HTTPS, whose readers are asked for their token.
+  // Serve metrics over HTTPS, which requires a bearer token from clients.
   const ports = ['--port', String(port), '--metrics-secure', '--health-probe-port', String(port + 1000)]
   const env = { ...(await variablesOf(server, pod)), ...(isUnnamed && { METALLB_POD_NAME: '' }) }
   return new ClusterProgram([program, ...flags, ...ports, ...args], { env })

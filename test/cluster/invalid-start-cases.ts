@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * An object with an error reaches as far as that object, and a start in that state changes nothing: controller and speaker
- * begin from what was valid before. The tests are one story. invalid-start.test.ts runs this file in a namespace.
+ * Tests that an invalid object affects only itself, and that a restart in that state changes nothing, because the
+ * controller and speaker start from the last valid configuration. The tests run in order. invalid-start.test.ts runs
+ * this file in a network namespace.
  */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
@@ -45,7 +46,7 @@ before(async () => {
   server = await install()
   client = server.client
   await createNode(client, OTHER, { address: '10.0.0.99' })
-  ip('link', 'set', 'far', 'arp', 'off') // the station's end is no link of the node
+  ip('link', 'set', 'far', 'arp', 'off') // The client's end of the veth pair must not act as an interface of the node.
   tap = new Tap('far')
   await tap.ready
   for (const [router, address] of [[tor, '10.0.0.2'] as const, [spine, '10.0.0.3'] as const]) {
@@ -73,7 +74,7 @@ async function startBoth(): Promise<void> {
   await controller.said('leading')
 }
 
-/** The controller is asked to stop, so that the next one need not wait for its Lease. */
+/** Restarts both components. The controller stops gracefully, so that its successor need not wait for the Lease. */
 async function restartBoth(): Promise<void> {
   await Promise.all([controller.stop(), speaker.kill()])
   await startBoth()
@@ -85,7 +86,7 @@ function peer(name: string, address: string, node: string, fields: object = {}):
   return metallb('BGPPeer', name, { ...session, nodeSelectors, ...fields }, 'v1beta2')
 }
 
-/** Resolves with the address of a new Service once it is answered for and routed to. */
+/** Creates a Service and returns its address once it gets ARP replies and the router has a route to it. */
 async function serve(name: string, annotations: Record<string, string> = {}): Promise<string> {
   await apply(client, [service(name, {}, { annotations }), endpointSlice(name, [NODE])])
   const address = await addressOf(server, name)
@@ -95,19 +96,19 @@ async function serve(name: string, annotations: Record<string, string> = {}): Pr
 }
 
 async function routed(router: PlainRouter, address: string): Promise<void> {
-  await until(() => router.routes.has(`${address}/32`), `a router to hear of ${address}`, 15_000)
+  await until(() => router.routes.has(`${address}/32`), `a router to receive a route to ${address}`, 15_000)
 }
 
 async function summaryMatches(name: string, words: RegExp): Promise<void> {
   const place = { path: `${OURS}/configurationstates`, name }
   const says = (object: Manifest | undefined) => words.test(String(fieldAt(object, 'status', 'errorSummary')))
-  await observed(client, place, says, `${name} says ${words}`)
+  await observed(client, place, says, `${name} reports ${words}`)
 }
 
 const waits = (object: Manifest | undefined) => conditionOf(object) === 'False notConfigured'
 const isMissing = ({ code }: LogLine) => code === 'unknownBfdProfile'
 
-test('an error in a BGPPeer for another node: here BGP goes on with the new configuration', async () => {
+test('the speaker applies new BGP configuration although a BGPPeer for another node is invalid', async () => {
   await apply(client, [peer('odd', '10.0.0.4', OTHER, { bfdProfile: 'none' })])
   await speaker.said(isMissing)
   await apply(client, [peer('spine', '10.0.0.3', NODE)])
@@ -115,7 +116,7 @@ test('an error in a BGPPeer for another node: here BGP goes on with the new conf
   for (const name of [`speaker-${NODE}`, 'controller']) await summaryMatches(name, /^$/)
 })
 
-test('an error in one for this node: new pools and Services work, Layer 2 answers, and BGP stays as it was', async () => {
+test('an invalid BGPPeer for this node freezes its BGP configuration, while new pools, Services and layer 2 keep working', async () => {
   await apply(client, [peer('spine', '10.0.0.3', NODE, { bfdProfile: 'none' })])
   await summaryMatches(`speaker-${NODE}`, /^BGP stays as it was/)
   await controller.said((line) => isMissing(line) && String(line['object']).endsWith('/spine'))
@@ -125,14 +126,14 @@ test('an error in one for this node: new pools and Services work, Layer 2 answer
   assert.match(address, /^198\.51\.100\./)
   await routed(spine, address)
   const selector = encodeURIComponent('involvedObject.name=new,source=metallb-controller')
-  const what = 'the controller says of it that it has an address, and nothing else'
+  const what = "IPAllocated is the controller's only event for the Service"
   await observedAll(client, `/api/v1/namespaces/default/events?fieldSelector=${selector}`, {
     holds: (all) => [...all.values()].map((event) => fieldAt(event, 'reason')).join() === 'IPAllocated',
     what,
   })
 })
 
-test('controller and speaker restart with that error in place: all is announced as before, and Services are served', async () => {
+test('a controller and speaker that restart with an invalid BGPPeer announce as before and handle new Services', async () => {
   const held = [await addressOf(server, 'held'), await addressOf(server, 'new')]
   await restartBoth()
   await speaker.said('ready')
@@ -144,7 +145,7 @@ test('controller and speaker restart with that error in place: all is announced 
   await serve('later')
 })
 
-test('what is kept has no password; a peer that has lost its own waits after a restart, and the others do not', async () => {
+test('the stored last valid configuration has no passwords, and after a restart only the peer without its Secret waits', async () => {
   const locked = { passwordSecret: { name: 'password' } }
   await apply(client, [peer('spine', '10.0.0.3', NODE), peer('odd', '10.0.0.4', NODE, locked)])
   await summaryMatches(`speaker-${NODE}`, /^$/)
@@ -158,7 +159,7 @@ test('what is kept has no password; a peer that has lost its own waits after a r
   assert.doesNotMatch(JSON.stringify(kept), /sesame|c2VzYW1l/)
 })
 
-test('pools with an error: who starts goes on with those that were valid', async () => {
+test('components that start with invalid pools use the last valid pools', async () => {
   await client.delete({
     apiVersion: 'admissionregistration.k8s.io/v1',
     kind: 'ValidatingWebhookConfiguration',
@@ -171,7 +172,7 @@ test('pools with an error: who starts goes on with those that were valid', async
   await serve('latest')
 })
 
-test('without any configuration from before: a new Service says why it waits, the speaker is not ready, and a cure ends it', async () => {
+test('without a last valid configuration, a new Service reports why it is pending and the speaker is not ready until the error is fixed', async () => {
   await Promise.all([controller.stop(), speaker.kill()])
   await client.delete({ ...(await client.get(KEPT)), apiVersion: 'v1', kind: 'ConfigMap' })
   await startBoth()
@@ -182,7 +183,7 @@ test('without any configuration from before: a new Service says why it waits, th
   assert.equal(await answers(tap, await addressOf(server, 'held')), false)
   await apply(client, [service('waits')])
   const place = { path: SERVICES, name: 'waits' }
-  const told = await observed(client, place, waits, 'the condition says notConfigured')
+  const told = await observed(client, place, waits, 'the condition has the reason notConfigured')
   assert.match(String(fieldAt(told, 'status', 'conditions', 0, 'message')), /IPAddressPool lan/)
   await client.delete(pool('clash'))
   await addressOf(server, 'waits')
@@ -191,7 +192,7 @@ test('without any configuration from before: a new Service says why it waits, th
   await answersSoon(tap, await addressOf(server, 'held'), true)
 })
 
-test('nothing was refused to controller and speaker', async () => {
+test('the API server denied no request of the controller or speaker during starts with invalid configuration', async () => {
   const refused = server.auditEvents().filter(({ responseStatus, user }) => {
     return responseStatus?.code === 403 && user.username.startsWith('system:serviceaccount:metallb-system:')
   })

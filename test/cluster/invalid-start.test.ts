@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** In a network namespace of their own, which is the node. */
+/** Runs the tests of startup with an invalid configuration in a dedicated network namespace, which acts as the node. */
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 
-test('starts with an invalid configuration (invalid-start-cases.ts, in a network namespace)', () =>
+test('the controller and speaker start from the last valid configuration when the current one is invalid', () =>
   runTestsInNamespace(join(import.meta.dirname, 'invalid-start-cases.ts')))

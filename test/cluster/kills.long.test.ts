@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The controller killed (-9) at each step of an allocation, and at random moments while Services come, change and go.
- * Whatever the moment: no address twice, none outside the pool, and who was seen with an address keeps it. Real processes
- * and a real API server; 200 random runs of the same story in memory are in src/programs/controller/leaders.test.ts.
+ * Kills the controller with SIGKILL at each step of an allocation, and at random moments during Service churn. No
+ * address may be assigned twice or lie outside the pool, and a Service that was seen with an address must keep it. This
+ * uses real processes and a real API server; src/programs/controller/leaders.test.ts has 200 random in-memory runs of
+ * the same scenario.
  */
 import assert from 'node:assert/strict'
 import { after, before, beforeEach, test } from 'node:test'
@@ -41,7 +42,10 @@ beforeEach(async () => {
   for (const name of (await holdings(server)).keys()) await server.client.delete(service(name))
 })
 
-/** The Lease of a dead leader runs for 4 s; what is tested here is what comes after that. */
+/**
+ * Deletes the Lease, which would stay valid for 4 s after the leader's death. These tests cover what happens
+ * afterwards.
+ */
 async function endLease(): Promise<void> {
   await server.client.send('DELETE', LEASE)
 }
@@ -50,19 +54,19 @@ type Step = Readonly<{ name: string; holds: (request: string) => boolean; lands:
 const isStatus = (request: string) => request === `PATCH ${SERVICES}/web/status`
 const isEvent = (request: string) => request.startsWith('POST /api/v1/namespaces/default/events')
 const STEPS: readonly Step[] = [
-  { name: 'the status is sent and does not arrive', holds: isStatus, lands: false },
-  { name: 'the status is sent and arrives after the death', holds: isStatus, lands: true },
-  { name: 'the status is there, the event is not', holds: isEvent, lands: false },
-  { name: 'the event arrives after the death', holds: isEvent, lands: true },
-  { name: 'pool counters are on their way', holds: (request) => request.includes('/ipaddresspools/'), lands: false },
+  { name: 'a status write is in flight and gets lost', holds: isStatus, lands: false },
+  { name: 'a status write is in flight and arrives later', holds: isStatus, lands: true },
+  { name: 'the status is written but the event is not', holds: isEvent, lands: false },
+  { name: 'an event is in flight and arrives later', holds: isEvent, lands: true },
+  { name: 'pool counters are in flight', holds: (request) => request.includes('/ipaddresspools/'), lands: false },
   { name: 'the Lease is being renewed', holds: (request) => request.includes('/leases/'), lands: true },
 ]
 for (const { name, holds, lands } of STEPS) {
-  test(`killed while ${name}`, async () => {
+  test(`allocations stay consistent when the controller is killed while ${name}`, async () => {
     const controller = await startLeader(proxy.kubeconfig)
     await server.client.create(service('old'))
     const old = (await allServed(server, ROOM)).get('old')
-    await sleep(1200) // nothing of old is on its way any more
+    await sleep(1200) // Wait until no write for the Service `old` is in flight.
     const arrived = proxy.hold(holds)
     await server.client.create(service('web'))
     await arrived
@@ -81,7 +85,7 @@ for (const { name, holds, lands } of STEPS) {
   })
 }
 
-test(`${KILLS} kills at random moments`, async (context) => {
+test(`allocations stay consistent across ${KILLS} controller kills at random moments`, async (context) => {
   const seed = Date.now() % 1_000_000
   context.diagnostic(`seed ${seed}`)
   const roll = dice(seed)
@@ -97,11 +101,11 @@ test(`${KILLS} kills at random moments`, async (context) => {
     }
     await server.client.delete(service(name))
     present.delete(name)
-    known.delete(name) // whoever comes back under this name is another one
+    known.delete(name) // A later Service with this name is a different object.
   }
   for (let kill = 1; kill <= KILLS; kill++) {
     const controller = startController(server.kubeconfigFor('controller'))
-    // Some are killed while they start, some while they work.
+    // Kill some controllers during startup and others while they are leading.
     if (roll(4) > 0) await controller.said('leading')
     else await sleep(roll(600))
     for (let left = roll(10); left > 0; left--) {
@@ -112,17 +116,17 @@ test(`${KILLS} kills at random moments`, async (context) => {
     await endLease()
     const held = await holdings(server)
     assertSound(held, ROOM, `kill ${kill}`)
-    for (const [name, ip] of known) assert.equal(held.get(name), ip, `kill ${kill}: ${name} was moved`)
+    for (const [name, ip] of known) assert.equal(held.get(name), ip, `kill ${kill}: the address of ${name} changed`)
     known = new Map([...held].filter(([name, ip]) => ip !== '' && present.has(name)))
   }
   const last = await startLeader(server.kubeconfigFor('controller'))
   const held = await allServed(server, ROOM)
   assertSound(held, ROOM, 'at the end')
-  for (const [name, ip] of known) assert.equal(held.get(name), ip, `at the end: ${name} was moved`)
+  for (const [name, ip] of known) assert.equal(held.get(name), ip, `at the end: the address of ${name} changed`)
   assert.equal(await last.stop(), 0)
 })
 
-/** A linear congruential generator: the same story for the same seed. */
+/** Returns a linear congruential generator, so that the same seed reproduces the same run. */
 function dice(seed: number): (sides: number) => number {
   let state = seed
   return (sides) => {

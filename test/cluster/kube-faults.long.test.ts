@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A real API server that dies, forgets, refuses and is cut off: nothing is lost, nothing is told twice. */
+/**
+ * Tests informers against a real API server that crashes, compacts, rejects requests or is disconnected. No change may
+ * be lost or delivered twice.
+ */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -41,7 +44,7 @@ async function change(name: string): Promise<void> {
   await server.client.apply(service(name, {}, { labels: { changed: `${++round}` } }))
 }
 
-test('the API server is killed and started again', async () => {
+test('the informer resyncs after the API server is killed and restarted, and logs each connectivity change once', async () => {
   await play(server, {}, async ({ listener, log, source }) => {
     const [first = ''] = await create(5)
     await agree(server, listener)
@@ -53,7 +56,7 @@ test('the API server is killed and started again', async () => {
     await change(first)
     await server.client.delete(service('web-2-1'))
     await agree(server, listener)
-    // A server that is just starting may answer, and then not: each change is told once.
+    // A starting API server may respond and then fail again. Each transition must be logged exactly once.
     const ups = log.flatMap((line) => /the API server (answers|does not answer)/.exec(line)?.[1] ?? [])
     assert.deepEqual(
       ups,
@@ -63,7 +66,7 @@ test('the API server is killed and started again', async () => {
   })
 })
 
-test('etcd was compacted while we were cut off: the differences are told, and no more', async () => {
+test('the informer delivers only the differences after etcd was compacted during a disconnect', async () => {
   await play(server, { url: proxy.url }, async ({ listener }) => {
     const [gone = '', changed = '', ...others] = await create(6)
     await agree(server, listener)
@@ -78,7 +81,7 @@ test('etcd was compacted while we were cut off: the differences are told, and no
     proxy.pass()
     await agree(server, listener)
     const news = listener.versions.slice(earlier)
-    // A list tells what is gone first.
+    // A relist delivers deletions first.
     assert.deepEqual(
       news.map((told) => told.split(' ')[0]),
       ['deleted', 'applied', 'applied'],
@@ -88,24 +91,24 @@ test('etcd was compacted while we were cut off: the differences are told, and no
   })
 })
 
-test('etcd is restored from a backup, in which versions begin anew below those that we know', async () => {
+test('the informer resyncs after etcd is restored from a backup with lower resourceVersions', async () => {
   await play(server, {}, async ({ listener }) => {
     const [gone = '', ...kept] = await create(9)
     await agree(server, listener)
     await server.backUp()
     await create(2)
     await server.client.delete(service(gone))
-    // More than the API server itself writes when it starts: backups are hours old.
+    // Write more than the API server itself does at startup, because real backups are hours old.
     for (let times = 0; times < 50; times++) await inParallel(kept, 4, change)
     await agree(server, listener)
-    listener.versions.splice(0) // they may come again
+    listener.versions.splice(0) // These versions may be delivered again.
     await server.restore()
     await agree(server, listener)
     await change(gone)
   })
 })
 
-test('a watch is cut in the middle of lines, again and again', async () => {
+test('the informer loses nothing when its watch is repeatedly cut in the middle of a line', async () => {
   await play(server, { url: proxy.url }, async () => {
     proxy.cutAfter(2500)
     proxy.cut()
@@ -118,7 +121,7 @@ test('a watch is cut in the middle of lines, again and again', async () => {
   })
 })
 
-test('a server that is silent for a while is waited for', async () => {
+test('the informer keeps its watch open while the API server stalls briefly', async () => {
   await play(server, { url: proxy.url }, async ({ listener }) => {
     proxy.stall()
     await create(3)
@@ -126,20 +129,20 @@ test('a server that is silent for a while is waited for', async () => {
     const earlier = proxy.requests.length
     proxy.pass()
     await agree(server, listener)
-    assert.equal(proxy.requests.length, earlier, 'it was the same watch')
+    assert.equal(proxy.requests.length, earlier, 'the same watch is still in use')
   })
 })
 
-test('an API server that was away and at first refuses everybody is not paused for as if it were still away', async (context) => {
+test('the informer resets its backoff when a recovering API server starts responding with 403', async (context) => {
   await play(server, { url: proxy.url, random: () => 0.999 }, async ({ listener }) => {
     proxy.refuse(503)
     proxy.cut()
-    await sleep(4000) // by now pauses are 4 s long
+    await sleep(4000) // By now the backoff has grown to 4 s.
     const earlier = proxy.requests.length
     proxy.refuse(403)
     await until(
       () => proxy.requests.length > earlier || undefined,
-      () => 'nobody asks any more',
+      () => 'the informer has stopped sending requests',
       10_000,
     )
     proxy.pass()
@@ -162,19 +165,19 @@ const refusalOf = async (config: KubeConfig): Promise<KubeFault> => {
   return thrown
 }
 
-test('a certificate of an authority that we do not know', async () => {
+test('the API client reports a certificate from an unknown CA as unavailable', async () => {
   const { kind, message } = await refusalOf(configOf(server.url, server.adminToken, null))
   assert.equal(kind.code, 'unavailable')
   assert.match(message, /^GET \/api\/v1\/services: no answer from 127\.[\d.]+:\d+: its certificate /)
 })
 
-test('a token that the API server does not know', async () => {
+test('the API client reports an unknown token as unauthorized', async () => {
   const { kind, message } = await refusalOf(configOf(server.url, 'wrong', server.caFile))
   assert.equal(kind.code, 'unauthorized')
   assert.match(message, /GET \/api\/v1\/services: Unauthorized \(status 401\)/)
 })
 
-test('a right that is missing is named with verb and resource, and what is optional holds up nothing', async () => {
+test('the informer logs a missing RBAC permission with verb and resource, and an optional resource does not block startup', async () => {
   const api = openClient(configOf(server.url, server.tokenFor('speaker'), server.caFile), { userAgent: 'faults/1' })
   const log: string[] = []
   const source = openSource({

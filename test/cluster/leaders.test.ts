@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Several controllers as processes beside a real API server: who leads, how fast another one takes over, late writes. */
+/**
+ * Tests leader election between controller processes against a real API server: who leads, takeover times, and late
+ * writes.
+ */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, afterEach, before, test } from 'node:test'
@@ -29,11 +32,17 @@ import {
 } from './controller-stage.ts'
 import { HoldingProxy } from './holding-proxy.ts'
 
-/** From the death of the leader until another replica has given a new Service its address. */
+/** Time limit from the leader's death until another replica has assigned an address to a new Service. */
 const AFTER_CRASH_MS = 5000
-/** From the start of a container until it has, where the leader was the one before it in the same Pod. */
+/**
+ * Time limit from a container's start until it has assigned an address, if the previous container of its Pod was the
+ * leader.
+ */
 const AFTER_RESTART_MS = 2000
-/** If the leader does not give its Lease back, the others wait as after a crash. Between the two is room for a busy machine. */
+/**
+ * Time limit for a takeover after the leader releases its Lease. It allows for a busy machine, but is below the
+ * takeover time after a crash.
+ */
 const AFTER_RELEASE_MS = 2000
 const AFTER_LATE_WRITE_MS = 1000
 const isWriteOf = (name: string) => (request: string) => request === `PATCH ${SERVICES}/${name}/status`
@@ -74,7 +83,7 @@ async function standby(kubeconfig: string = server.kubeconfigFor('controller')):
   return controller
 }
 
-test('one of three leads; killed, another one gives addresses within 5 s; asked to stop, at once', async (context) => {
+test('one of three controllers leads, and another takes over within 5 s of a kill and promptly after SIGTERM', async (context) => {
   const first = await leader()
   const others = [await standby(), await standby()]
   await server.client.create(service('web'))
@@ -89,12 +98,12 @@ test('one of three leads; killed, another one gives addresses within 5 s; asked 
   const third = others.find((other) => other !== second)
   assert.ok(third)
   await third.happened(() => (leadersIn(third).length === 2 ? true : undefined), {
-    what: 'it did not say who leads now',
+    what: 'it did not log the new leader',
   })
   assert.equal(
     third.lines.some(({ msg }) => msg === 'leading'),
     false,
-    'only one leads',
+    'only one controller leads',
   )
   since = performance.now()
   const stopping = second.stop()
@@ -109,11 +118,11 @@ test('one of three leads; killed, another one gives addresses within 5 s; asked 
   assert.equal((await holdings(server)).get('web'), ip)
 })
 
-test('a leader that crashes and is started again in its Pod gives addresses within 2 s, whoever else waits', async (context) => {
+test('a crashed leader that restarts in the same Pod reacquires the Lease ahead of a standby and allocates within 2 s', async (context) => {
   const pod = { program: 'controller', name: 'controller-a', node: 'node-1', address: '10.0.0.1' } as const
   await createPod(server, pod)
   const dist = scratchDirectory('dist')
-  await bundle(dist) // what an image has starts sooner than the sources
+  await bundle(dist) // Use the bundle, as an image does, because it starts faster than the sources.
   const container = { launcher: join(dist, 'metallb'), env: { METALLB_NODE: process.execPath } }
   const flags = [...HOME, '--pod-name', pod.name]
   const start = () => startController(server.kubeconfigFor('controller'), flags, container)
@@ -122,7 +131,7 @@ test('a leader that crashes and is started again in its Pod gives addresses with
   await current.said('leading')
   const other = await standby()
   for (const name of ['first', 'second', 'third']) {
-    await sleep(1200) // it has renewed the Lease meanwhile
+    await sleep(1200) // The leader renews the Lease during this time.
     await current.kill()
     await server.client.create(service(name))
     const since = performance.now()
@@ -133,12 +142,12 @@ test('a leader that crashes and is started again in its Pod gives addresses with
     context.diagnostic(`${tookMs.toFixed(0)} ms after its start`)
     assert.ok(tookMs <= AFTER_RESTART_MS, `${tookMs} ms`)
   }
-  const own = await current.said('leading') // which it says when all that it found is decided
+  const own = await current.said('leading') // It logs this once it has reconciled all existing Services.
   assert.deepEqual([own['leader'], leadersIn(other)[0]], [pod.name, pod.name])
   assert.deepEqual([current, other].map(hasLed), [true, false])
 })
 
-/** The Pods that lead, each time that a controller says that another one does. */
+/** Returns the leader's Pod name from each log line in which this controller reports another leader. */
 const leadersIn = ({ lines }: ClusterProgram) =>
   lines.flatMap((line) => (line.msg.startsWith('another controller leads') ? [line['leader']] : []))
 const hasLed = ({ lines }: ClusterProgram) => lines.some(({ msg }) => msg === 'leading')
@@ -148,23 +157,23 @@ const isListOfServices = ({ verb, objectRef, user, stage }: AuditEvent) =>
   user.username.endsWith(':controller') &&
   stage === 'ResponseComplete'
 
-test('who leads from its start lists everything once', async () => {
+test('a controller that leads from its start lists Services only once', async () => {
   const since = server.auditEvents().length
   await leader()
   assert.equal(server.auditEvents().slice(since).filter(isListOfServices).length, 1)
 })
 
-test('paused between check and write: what lands late is put right within 1 s, and the resumed one writes nothing', async (context) => {
+test('a late write from a paused former leader is corrected within 1 s, and the former leader writes nothing after resuming', async (context) => {
   const [slow, other] = [await openProxy(), await openProxy()]
   const first = await leader(slow.kubeconfig)
   await standby(other.kubeconfig)
   const second = running[1]
   assert.ok(second)
   const sent = slow.hold(isWriteOf('z'))
-  await sleep(1000 - (Date.now() % 1000)) // both Services get the same time of creation, so that a comes first
+  await sleep(1000 - (Date.now() % 1000)) // Give both Services the same creation timestamp, so that a sorts first.
   await server.client.create(service('z'))
   await sent
-  await sleep(300) // the counters of the pool, which are sent beside it, have landed
+  await sleep(300) // Let the pool counters, which are sent in parallel, arrive.
   first.pause()
   await server.client.create(service('a'))
   const held = other.hold(isWriteOf('z'))
@@ -178,9 +187,9 @@ test('paused between check and write: what lands late is put right within 1 s, a
   other.release()
   await observed(server.client, place, (z) => ipOf(z) === '192.0.2.2', 'z gets another address')
   const tookMs = performance.now() - since
-  context.diagnostic(`put right ${tookMs.toFixed(0)} ms after it landed`)
+  context.diagnostic(`corrected ${tookMs.toFixed(0)} ms after it arrived`)
   assert.ok(tookMs <= AFTER_LATE_WRITE_MS, `took ${tookMs} ms`)
-  assert.equal(ipOf(await server.client.get(`${SERVICES}/a`)), '192.0.2.1', 'the earlier holder keeps it')
+  assert.equal(ipOf(await server.client.get(`${SERVICES}/a`)), '192.0.2.1', 'the earlier holder keeps the address')
   const written = slow.forwarded.filter((request) => !request.startsWith('GET')).length
   await server.client.create(service('later'))
   first.resume()
@@ -197,7 +206,7 @@ test('paused between check and write: what lands late is put right within 1 s, a
   assertSound(await holdings(server), 8, 'at the end')
 })
 
-test('a leader that is cut off stops writing before anybody else may begin', async () => {
+test('a leader that cannot renew its Lease stops writing before another controller takes over', async () => {
   const slow = await openProxy()
   const first = await leader(slow.kubeconfig)
   const second = await standby()
@@ -212,7 +221,9 @@ test('a leader that is cut off stops writing before anybody else may begin', asy
 
 const NAMES_REFUSED = 'refused'
 
-/** From when it is enforced, nobody writes the status of the Service `refused`. */
+/**
+ * Installs an admission policy that denies all status updates of the Service `refused`, and waits until it is enforced.
+ */
 async function refuseStatus(): Promise<void> {
   const api = { apiVersion: 'admissionregistration.k8s.io/v1', metadata: { name: NAMES_REFUSED } }
   const rule = { apiGroups: [''], apiVersions: ['v1'], resources: ['services/status'], operations: ['UPDATE'] }
@@ -226,7 +237,7 @@ async function refuseStatus(): Promise<void> {
       spec: { policyName: NAMES_REFUSED, validationActions: ['Deny'] },
     },
   ])
-  // Of a class that no controller here looks at.
+  // Use a class that no controller here handles.
   const probe = service(NAMES_REFUSED, { loadBalancerClass: 'example.com/nobody' })
   await server.client.create(probe)
   const content = { body: { metadata: { annotations: { a: 'b' } } }, type: 'application/merge-patch+json' }
@@ -236,7 +247,7 @@ async function refuseStatus(): Promise<void> {
   await server.client.delete(probe)
 }
 
-/** Asks the first one to stop; resolves with how long it took until the second one led. */
+/** Stops the first controller gracefully. Returns the milliseconds until the second one became leader. */
 async function handedOver(first: ClusterProgram, second: ClusterProgram): Promise<number> {
   const since = performance.now()
   const stopping = first.stop()
@@ -246,7 +257,7 @@ async function handedOver(first: ClusterProgram, second: ClusterProgram): Promis
   return tookMs
 }
 
-test('a status that the API server always refuses does not hold up a hand-over', async () => {
+test('a status write that the API server always denies does not delay a leader handover', async () => {
   await refuseStatus()
   const first = await leader()
   const second = await standby()
@@ -256,7 +267,7 @@ test('a status that the API server always refuses does not hold up a hand-over',
   assert.ok(tookMs <= AFTER_RELEASE_MS, `took over ${tookMs} ms after SIGTERM`)
 })
 
-test('events that do not get through do not hold up a hand-over, and addresses that are written stay', async () => {
+test('stalled event writes do not delay a leader handover, and assigned addresses are kept', async () => {
   const slow = await openProxy()
   const first = await leader(slow.kubeconfig)
   const second = await standby()
@@ -269,7 +280,7 @@ test('events that do not get through do not hold up a hand-over, and addresses t
   assert.deepEqual(await holdings(server), held)
 })
 
-test('a status that is under way lands before the Lease is given back', async () => {
+test('the leader completes an in-flight status write before it releases the Lease', async () => {
   const slow = await openProxy()
   const first = await leader(slow.kubeconfig)
   const second = await standby()
@@ -279,7 +290,7 @@ test('a status that is under way lands before the Lease is given back', async ()
   const taking = handedOver(first, second)
   await sleep(1000)
   const isLeading = () => second.lines.some(({ msg }) => msg === 'leading')
-  assert.equal(isLeading(), false, 'the second one waits')
+  assert.equal(isLeading(), false, 'the second controller is still waiting')
   slow.release()
   await taking
   const landed = slow.forwarded.findLastIndex(isWriteOf('web'))
@@ -292,7 +303,7 @@ function sharing(name: string, ...numbers: readonly number[]) {
   return service(name, { ports }, { annotations: { 'metallb.io/allow-shared-ip': 'k' } })
 }
 
-test('who shares an address and asks for a port of the other one while nobody leads has to go, though older', async () => {
+test('a Service that claims a port of another Service on a shared address while no controller leads is moved, although it is older', async () => {
   const first = await leader()
   for (const object of [sharing('greedy', 81), sharing('web', 80)]) await server.client.apply(object)
   const shared = new Map([
@@ -308,7 +319,7 @@ test('who shares an address and asks for a port of the other one while nobody le
   assert.equal(await addressOf(server, 'web'), '192.0.2.1')
 })
 
-test('what speakers say of each Service is read by the leader alone, and nobody waits for it before he leads', async () => {
+test('only the leader reads ServiceL2Status and ServiceBGPStatus objects, and it allocates without waiting for them', async () => {
   const [slow, idle] = [await openProxy(), await openProxy()]
   const held = slow.hold(isStatus)
   const controller = await leader(slow.kubeconfig)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What speakers hear on a real link reaches people: by events, `status`, `explain` and `doctor`. doctor.long.test.ts runs
- * this file in namespaces.
+ * Tests that the results of L2 probes on a real link reach users through events, `status`, `explain` and `doctor`.
+ * doctor.long.test.ts runs this file in network namespaces.
  */
 import assert from 'node:assert/strict'
 import { execFile, execFileSync } from 'node:child_process'
@@ -17,7 +17,7 @@ import { until } from '../../lab/wait.ts'
 import { conditionOf, SERVICES, startLeader } from './controller-stage.ts'
 import { NODES, type NodeName, RingScene } from './speaker-ring-scene.ts'
 
-/** On a busy machine. */
+/** Allows for a busy machine. */
 const SAID_MS = 40_000
 let scene: RingScene
 let controller: ClusterProgram
@@ -37,7 +37,7 @@ after(async () => {
   await scene.close()
 })
 
-/** Runs a command until what it prints, in one line, matches. Resolves with its exit status. */
+/** Repeats a CLI command until its output, joined into one line, matches. Returns its exit status. */
 async function says(expected: RegExp, ...command: readonly string[]): Promise<number | null> {
   let printed = ''
   const attempt = () =>
@@ -50,13 +50,13 @@ async function says(expected: RegExp, ...command: readonly string[]): Promise<nu
   return (await until(attempt, () => `${command.join(' ')} prints ${printed}`, SAID_MS)).status
 }
 
-test('a silent machine has the address of a Service: no command says that all is fine, until it is', async () => {
+test("status, explain and doctor report an external host that responds for a Service's address, until the conflict ends", async () => {
   const address = await scene.serve('web', 'node-1')
   await scene.client.run(['ip', 'address', 'add', `${address}/32`, 'dev', 'lo'])
   const about = encodeURIComponent('involvedObject.name=web,reason=addressConflict')
   await observedAll(scene.server.client, `/api/v1/namespaces/default/events?fieldSelector=${about}`, {
     holds: ({ size }) => size > 0,
-    what: 'addressConflict is said',
+    what: 'an addressConflict event exists',
     deadlineMs: SAID_MS,
   })
   const sentence = `${address}: station ${scene.client.plan.mac} answers for the address on interface eth0 of node-2`
@@ -65,7 +65,7 @@ test('a silent machine has the address of a Service: no command says that all is
   assert.equal(await says(new RegExp(`✗ no speaker hears wrong answers .*${sentence}`), 'doctor'), 1)
   const asked = (node: NodeName) =>
     execFileSync(LAUNCHER, ['who-has', address, '--run-dir', scene.runDirectory(node)], { encoding: 'utf8' })
-  assert.equal(asked('node-1'), '{"instead":"node-2"}\n', 'the owner does not hear its own answer')
+  assert.equal(asked('node-1'), '{"instead":"node-2"}\n', 'the owner cannot receive its own reply')
   const now = `node-2:? has asked on interface eth0 ✓ node-1:? answers ✗ ${scene.client.plan.mac}:? answers, and is no Node`
   await says(new RegExp(now), 'explain', 'address', address, `--heard=${asked('node-2')}`)
   await scene.client.run(['ip', 'address', 'del', `${address}/32`, 'dev', 'lo'])
@@ -75,13 +75,13 @@ test('a silent machine has the address of a Service: no command says that all is
 
 const isTold = (web?: Manifest) => conditionOf(web, 'Announced') === 'False announceFailed'
 
-test('no node has the interface: the Service names the true reason within 15 s, while other objects change all the time', async () => {
+test('a Service reports within 15 s that no node has the advertised interface, despite constant EndpointSlice churn', async () => {
   const { client } = scene.server
   const sinceMs = performance.now()
   await apply(client, [metallb('L2Advertisement', 'lan', { interfaces: ['enp0s3'] })])
   const churn = setInterval(() => void apply(client, [endpointSlice('web', [NODES[Date.now() % 2] ?? ''])]), 700)
   try {
-    const web = await observed(client, { path: SERVICES, name: 'web' }, isTold, 'web says why')
+    const web = await observed(client, { path: SERVICES, name: 'web' }, isTold, 'web reports announceFailed')
     assert.ok(performance.now() - sinceMs < 15_000)
     assert.match(JSON.stringify(web?.['status']), /has interface enp0s3, .*; node-\d has eth0; correct spec.interfaces/)
   } finally {

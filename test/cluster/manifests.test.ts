@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** deploy/manifests as kubectl takes them, both forms of them, on a real API server. */
+/** Applies deploy/manifests with kubectl to a real API server, both as a single file and as a kustomization. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -22,7 +22,7 @@ let server: ApiServer
 
 before(async () => {
   const users = [serviceAccount('controller'), serviceAccount('fleet'), TENANT]
-  // With the admission that gives tokens to Pods.
+  // Enable the ServiceAccount admission plugin, which mounts tokens into Pods.
   server = await startApiServer({ users, flags: { 'disable-admission-plugins': '' } })
 })
 after(async () => await server.stop())
@@ -31,7 +31,7 @@ function kubectl(...args: readonly string[]): string {
   return execFileSync(server.kubectl, ['--kubeconfig', server.kubeconfig, ...args], { encoding: 'utf8' })
 }
 
-/** By kind and name: kubectl puts them into an order of its own. */
+/** Parses YAML into a map that is keyed and sorted by kind and name, because kubectl reorders objects. */
 function objectsOf(text: string): Map<string, Manifest> {
   const objects = parseAllDocuments(text).map((document): Manifest => document.toJS())
   const sorted = objects.toSorted((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1))
@@ -42,7 +42,7 @@ function nameOf({ kind, metadata }: Manifest): string {
   return `${kind} ${metadata.name}`
 }
 
-test('one `kubectl apply -f` installs everything, without a warning', () => {
+test('one kubectl apply of the install manifests creates every object without a warning', () => {
   const lines = kubectl('apply', '-f', RENDERED, '--warnings-as-errors').trimEnd().split('\n')
   assert.deepEqual(
     lines.filter((line) => !line.endsWith(' created')),
@@ -51,12 +51,12 @@ test('one `kubectl apply -f` installs everything, without a warning', () => {
   assert.equal(lines.length, objectsOf(readFileSync(RENDERED, 'utf8')).size)
 })
 
-/** Where the API server adds a default to a field that has one owner as a whole, the two would take it from each other. */
-test('another owner, such as a GitOps tool, can apply the same', () => {
+/** If the API server defaulted a value inside an atomic field, two field managers would conflict over that field. */
+test('a second field manager, such as a GitOps tool, can server-side apply the install manifests without conflicts', () => {
   kubectl('apply', '--server-side', '--field-manager=gitops', '--dry-run=server', '-f', RENDERED)
 })
 
-test('applying the kustomization over it changes nothing', () => {
+test('applying the kustomization over the install manifests changes nothing', () => {
   const changed = kubectl('apply', '-k', FOLDER)
     .trimEnd()
     .split('\n')
@@ -64,7 +64,7 @@ test('applying the kustomization over it changes nothing', () => {
   assert.deepEqual(changed, [])
 })
 
-test('so does applying the folder of the definitions', () => {
+test('applying the CRD directory over the install manifests changes nothing', () => {
   const lines = kubectl('apply', '-f', CRDS).trimEnd().split('\n')
   assert.deepEqual(
     lines.map((line) => line.replace(/^.* /, '')),
@@ -72,7 +72,7 @@ test('so does applying the folder of the definitions', () => {
   )
 })
 
-test('the name that a cluster got among others is kept when its fleet controller is applied again', () => {
+test('reapplying the fleet manifests keeps the cluster name that was set on the Deployment', () => {
   const fleet = join(FOLDER, 'fleet')
   assert.match(kubectl('apply', '-k', fleet, '--warnings-as-errors'), /^deployment.apps\/fleet created$/m)
   const ours = ['--namespace', 'metallb-system']
@@ -87,7 +87,7 @@ const STRANGERS = `{enabled: true, cluster: a,
 
 const has = (what: unknown, part: string) => JSON.stringify(what).includes(part)
 
-test('PowerDNS and HAProxy, which strangers talk to, have no token and no key of the fleet controller', async () => {
+test("the publicly reachable PowerDNS and HAProxy Pods have neither a service account token nor the fleet controller's key", async () => {
   const objects = objectsOf(render(`fleet: ${STRANGERS}`))
   for (const name of ['fleet', 'dns', 'balancer']) {
     const template = fieldAt(objects.get(`Deployment metallb-${name}`), 'spec', 'template')
@@ -97,7 +97,7 @@ test('PowerDNS and HAProxy, which strangers talk to, have no token and no key of
     const volumes = [fieldAt(pod, 'spec', 'volumes')].flat()
     for (const secret of ['serviceAccountToken', 'fleet.pem'])
       assert.equal(has(volumes, secret), name === 'fleet', name)
-    // A volume without items has all files of its Secret.
+    // A volume without `items` would expose all keys of its Secret.
     assert.ok(volumes.every((volume) => has(volume, '"items"') || !has(volume, 'secretName')))
   }
 })
@@ -105,7 +105,7 @@ test('PowerDNS and HAProxy, which strangers talk to, have no token and no key of
 testStolenTokens(() => server)
 testForgedAnnotations(() => server)
 
-test('every Pod has the seccomp profile of its runtime', () => {
+test('every Pod of the install manifests uses the RuntimeDefault seccomp profile', () => {
   const workloads = [...objectsOf(readFileSync(RENDERED, 'utf8'))].filter(([, object]) =>
     fieldAt(object, 'spec', 'template'),
   )
@@ -121,7 +121,7 @@ test('every Pod has the seccomp profile of its runtime', () => {
   )
 })
 
-test('the kustomization in examples/monitoring gives each alert a link that a browser can open', () => {
+test('the kustomization in examples/monitoring gives each alert an absolute runbook URL', () => {
   const directory = join(ROOT, 'examples/monitoring')
   const alerts = /^ *(?:- )?alert: (\w+)$/gm
   const names = [...readFileSync(join(FOLDER, 'monitoring/monitoring.yaml'), 'utf8').matchAll(alerts)]

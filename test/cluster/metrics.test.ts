@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who may read metrics and documents, as a real API server sees it, with the rights that our manifests give us. */
+/**
+ * Tests delegated authentication and authorization of the metrics and admin endpoints against a real API server, with
+ * the RBAC permissions of the install manifests.
+ */
 import assert from 'node:assert/strict'
 import { request } from 'node:https'
 import { createServer } from 'node:net'
@@ -41,7 +44,7 @@ const nothing = () => ({})
 let server: ApiServer
 let api: KubeApi
 let listeners: Listeners
-/** Turned forward by hand: decisions count for 10 s. */
+/** Offset by which the tests advance the clock, because authorization decisions are cached for 10 s. */
 let skippedMs = 0
 
 async function freePort(): Promise<number> {
@@ -106,43 +109,48 @@ async function statusOf(path: string, token: string | undefined): Promise<number
 
 const tokenOf = (name: string) => server.tokenFor(name, MONITORING)
 
-test('who may read what', async (t) => {
+test('the metrics server authorizes requests through the API server', async (t) => {
   const cases: [string, string, string | undefined, number][] = [
-    ['metrics with the right to them', '/metrics', tokenOf('prometheus'), 200],
-    ['a document with that right, and the one to /api/* that all have', '/api/v1/state', tokenOf('prometheus'), 200],
-    ['a document with that one alone', '/api/v1/state', tokenOf('other'), 403],
-    ['a path that nobody has a right to', '/secret', tokenOf('prometheus'), 403],
-    ['an account without rights', '/metrics', tokenOf('other'), 403],
-    ['a token that nobody gave', '/metrics', 'made-up', 401],
-    ['no token', '/metrics', undefined, 401],
-    ['the administrator', '/api/v1/plan', server.adminToken, 200],
+    ['allows /metrics with permission for it', '/metrics', tokenOf('prometheus'), 200],
+    [
+      'allows the admin API with the /metrics permission and the default /api/* permission',
+      '/api/v1/state',
+      tokenOf('prometheus'),
+      200,
+    ],
+    ['denies the admin API with only the default /api/* permission', '/api/v1/state', tokenOf('other'), 403],
+    ['denies a path that no role grants', '/secret', tokenOf('prometheus'), 403],
+    ['denies /metrics to an account without permissions', '/metrics', tokenOf('other'), 403],
+    ['rejects an invalid token', '/metrics', 'made-up', 401],
+    ['rejects a request without a token', '/metrics', undefined, 401],
+    ['allows the administrator', '/api/v1/plan', server.adminToken, 200],
   ]
   for (const [name, path, token, status] of cases) {
     await t.test(name, async () => assert.equal(await statusOf(path, token), status))
   }
 })
 
-test('scrapes within 10 s ask nobody, and a right that is taken away is gone after them', async () => {
+test('the metrics server caches an authorization for 10 s and then applies a revoked permission', async () => {
   const reviews = () => server.auditEvents().filter(({ requestURI }) => requestURI.includes('reviews')).length
   const asked = reviews()
   for (let scrape = 0; scrape < 5; scrape++) assert.equal(await statusOf('/metrics', tokenOf('prometheus')), 200)
   assert.equal(reviews(), asked)
   await server.client.request('DELETE', BINDING)
   skippedMs += 10_000
-  // The API server's authorizer hears of the deletion from its own watch.
+  // The API server's authorizer learns of the deletion through its own watch.
   const endMs = performance.now() + 10_000
   while ((await statusOf('/metrics', tokenOf('prometheus'))) !== 403) {
-    assert.ok(performance.now() < endMs, 'the right is still there 10 s after it was taken away')
+    assert.ok(performance.now() < endMs, 'the permission still applies 10 s after it was revoked')
     skippedMs += 10_000
   }
   assert.ok(reviews() > asked)
 })
 
-test('while the API server is away nobody new is let in', async () => {
+test('the metrics server admits only cached tokens while the API server is unavailable', async () => {
   skippedMs += 10_000
   assert.equal(await statusOf('/metrics', server.adminToken), 200)
   await server.kill()
-  assert.equal(await statusOf('/metrics', server.adminToken), 200, 'decided a moment ago')
+  assert.equal(await statusOf('/metrics', server.adminToken), 200, 'the decision is still cached')
   assert.equal(await statusOf('/metrics', tokenOf('other')), 503)
   skippedMs += 10_000
   assert.equal(await statusOf('/metrics', server.adminToken), 503)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Names and balancer as the chart installs them: the Secret with the keys, PowerDNS, HAProxy, and the controllers with the flags and
- * rights that the chart gives them. There is no kubelet, so they run here.
+ * Tests the fleet's DNS and balancer as the chart installs them: the control key Secret, PowerDNS, HAProxy, and the
+ * controllers with the chart's flags and RBAC permissions. There is no kubelet, so they run as local processes.
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -36,12 +36,15 @@ fleet:
   dns: {enabled: true, zones: [lb.example.com], nameServers: {a: 127.0.0.1, b: 198.51.100.53}}
   balancer: {enabled: true, address: 203.0.113.80, ports: {80: default/web}}
 `
-/** The GlobalService that the chart makes. Its definition comes with the same chart, which Helm refuses in a first installation. */
+/**
+ * Paths of objects that the chart creates. The balancer's GlobalService has its CRD in the same chart, which Helm
+ * rejects on a first install.
+ */
 const WEBHOOKS = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/metallb-webhook-configuration'
 const BALANCER = `/apis/fleet.metallb.io/v1alpha1/namespaces/${NAMESPACE}/globalservices/metallb-balancer`
 const GLOBAL = '/apis/fleet.metallb.io/v1alpha1/namespaces/default/globalservices'
 const PORT = 21_053
-/** Two Pods of PowerDNS. */
+/** Two PowerDNS Pods. */
 const DNS_PODS = [1, 2].map((number) => ({
   directory: scratchDirectory('names'),
   podIp: `127.0.21.${number}`,
@@ -50,10 +53,10 @@ const DNS_PODS = [1, 2].map((number) => ({
   apiPort: 21_080 + number,
 }))
 const AT = '@127.0.21.1'
-/** A resolver that does not find our name server. */
+/** A resolver to which the fleet's zone is not delegated. */
 const RESOLVER = { directory: scratchDirectory('resolver'), address: '127.0.0.1', port: 21_054, apiPort: 21_083 }
 const [BALANCER_IP, BALANCER_PORT, WEB_PORT] = ['127.0.21.3', 21_080, 21_088]
-/** The address of the Service `web`, before and after it has moved. */
+/** Address of the Service `web` before and after it changes. */
 const [WEB, MOVED] = ['127.0.21.4', '127.0.21.5']
 const keys = scratchDirectory('keys')
 let runDirectory = ''
@@ -62,14 +65,14 @@ const nameServers: Program[] = []
 const others: Program[] = []
 let balancer: Program
 const programs: ClusterProgram[] = []
-/** The latest fleet controller. */
+/** The most recently started fleet controller. */
 let program: ClusterProgram
 
 function install(...args: readonly string[]): void {
   helm([...args, 'metallb', CHART, '-n', NAMESPACE, '--kubeconfig', server.kubeconfig, '--values', '-'], VALUES)
 }
 
-/** What the files contain where the Secret is mounted. */
+/** Returns the file contents that a Pod would see when it mounts the control key Secret. */
 async function secretFiles(): Promise<Readonly<Record<string, string>>> {
   const secret = await server.client.get(`/api/v1/namespaces/${NAMESPACE}/secrets/metallb-control-keys`)
   const files = Object.entries(fieldsOf(fieldAt(secret, 'data')))
@@ -84,7 +87,7 @@ async function containerOf(name: string): Promise<unknown> {
   return listAt(await deployment(name), 'spec', 'template', 'spec', 'containers')[0]
 }
 
-/** Starts a program with the account, and with the arguments about names and balancer, that the chart gives to it. */
+/** Starts a component with the service account and the DNS and balancer arguments that the chart gives it. */
 async function start(name: 'controller' | 'fleet', ...more: readonly string[]): Promise<ClusterProgram> {
   const args = listAt(await containerOf(name), 'args').map(String)
   runDirectory = scratchDirectory('run')
@@ -106,7 +109,7 @@ async function startFleetController(pod: string): Promise<ClusterProgram> {
   return await start('fleet', '--cluster=a', `--pod-name=${pod}`, `--control-keys=${keys}`, resolver)
 }
 
-/** Whether the probe of the chart calls each Pod of PowerDNS ready. */
+/** Runs the chart's readiness probe for each PowerDNS Pod, and returns whether each one passed. */
 async function readiness(): Promise<readonly boolean[]> {
   const command = listAt(await containerOf('dns'), 'readinessProbe', 'exec', 'command').map(String)
   const probes = DNS_PODS.map(({ directory }) =>
@@ -148,14 +151,14 @@ function conditionOf(one: Manifest | undefined): unknown {
   return [fieldAt(one, 'status', 'conditions')].flat()[0]
 }
 
-/** Waits until the condition Ready of a GlobalService has this reason, and returns its message. */
+/** Waits until the Ready condition of a GlobalService has this reason, and returns its message. */
 async function ready(name: string, reason: string): Promise<string> {
   const holds = (one: Manifest | undefined) => fieldAt(conditionOf(one), 'reason') === reason
   const found = await observed(server.client, { path: GLOBAL, name }, holds, `${name} has the reason ${reason}`)
   return String(fieldAt(conditionOf(found), 'message'))
 }
 
-test('the Pods of PowerDNS are ready when they have their zone, also in a fleet without GlobalServices', async () => {
+test('PowerDNS Pods become ready once they have their zone, even without any GlobalService', async () => {
   assert.deepEqual(await readiness(), [false, false])
   program = await startFleetController('fleet-1')
   await until(
@@ -167,9 +170,9 @@ test('the Pods of PowerDNS are ready when they have their zone, also in a fleet 
   assert.match(await run(ask), /^ns-b\.lb\.example\.com\.$/m)
 })
 
-test('the name of a GlobalService leads to the address of its Service', async () => {
+test('PowerDNS resolves the hostname of a GlobalService to the address of its Service', async () => {
   await apply(server.client, [service('shop'), endpointSlice('shop', ['node'])])
-  // As the controller does it, which does not run here.
+  // Write the status in place of the controller, which does not run here.
   await server.client.patchStatus(service('shop'), { loadBalancer: { ingress: [{ ip: '192.0.2.10' }] } })
   await apply(server.client, [globalService('shop', 'shop.lb.example.com')])
   const ask = ['dig', AT, '-p', String(PORT), 'shop.lb.example.com', '+short']
@@ -177,7 +180,7 @@ test('the name of a GlobalService leads to the address of its Service', async ()
   await until(isThere, () => `there is no answer; ${program.lastWords()}`, 30_000)
 })
 
-test('a name that is taken, or in no zone, is a problem of its GlobalService alone', async () => {
+test('a duplicate hostname or one outside all zones is reported only on the offending GlobalService', async () => {
   await apply(server.client, [
     globalService('too-late', 'shop.lb.example.com'),
     globalService('out', 'shop.example.org'),
@@ -191,13 +194,13 @@ test('a name that is taken, or in no zone, is a problem of its GlobalService alo
   assert.doesNotMatch(JSON.stringify(fieldAt(shop, 'status', 'conditions')), /hostname/)
 })
 
-test('metallb fleet dns prints the lines for the parent zone', () => {
+test('metallb fleet dns prints the delegation records for the parent zone', () => {
   const said = execFileSync(LAUNCHER, ['fleet', 'dns', '--run-dir', runDirectory], { encoding: 'utf8' })
   assert.ok(said.includes('\nlb.example.com. 3600 IN NS ns-b.lb.example.com.\n'), said)
   assert.ok(said.includes('forward . 127.0.0.1 198.51.100.53 {'), said)
 })
 
-/** The addresses to which each PowerDNS and HAProxy lead a client of `web`, or why they do not. */
+/** Returns the address, or the error, that a client of `web` gets from each PowerDNS Pod and through HAProxy. */
 async function visit(): Promise<string> {
   const byName = DNS_PODS.map(async ({ address }) => {
     const resolver = new Resolver({ timeout: 5000, tries: 1 })
@@ -214,10 +217,10 @@ const allAt = (ip: string) => [ip, ip, ip].join(' ')
 async function moveTo(ip: string): Promise<void> {
   await server.client.patchStatus(service('web'), { loadBalancer: { ingress: [{ ip }] } })
   const isThere = async () => (await visit()) === allAt(ip) || undefined
-  await until(isThere, () => `not all ways lead to ${ip}; ${program.lastWords()}`, 30_000)
+  await until(isThere, () => `DNS and balancer do not all lead to ${ip}; ${program.lastWords()}`, 30_000)
 }
 
-test('no question and no request is lost while the fleet controller is replaced, or stopped and started again', async (context) => {
+test('no DNS query or HTTP request fails while the fleet controller is replaced or restarted', async (context) => {
   for (const ip of [WEB, MOVED]) {
     const web = createServer((_, response) => response.end(ip)).listen(WEB_PORT, ip)
     context.after(() => web.close())
@@ -235,7 +238,7 @@ test('no question and no request is lost while the fleet controller is replaced,
   try {
     const old = program
     program = await startFleetController('fleet-2')
-    await program.said(({ code }) => code === 'hostnameTaken') // it has decided
+    await program.said(({ code }) => code === 'hostnameTaken') // It has evaluated the GlobalServices.
     await old.stop()
     await program.said('leading')
     await program.stop()
@@ -247,14 +250,14 @@ test('no question and no request is lost while the fleet controller is replaced,
     await visiting
   }
   assert.deepEqual(new Set(seen), new Set([allAt(WEB)]))
-  context.diagnostic(`${seen.length} visits, each by both Pods of PowerDNS and by HAProxy`)
+  context.diagnostic(`${seen.length} rounds, each through both PowerDNS Pods and HAProxy`)
   await moveTo(MOVED)
 })
 
-test('an upgrade leaves PowerDNS, HAProxy, their keys and the GlobalService of the balancer alone', async () => {
+test("helm upgrade leaves PowerDNS, HAProxy, their keys and the balancer's GlobalService unchanged", async () => {
   const made = await secretFiles()
   const { metadata } = await server.client.get(BALANCER)
-  // As the controllers do it, which do not run here.
+  // Set the webhook path in place of the controllers, which do not run here.
   const path = { webhooks: [{ name: 'comparisonwebhook.metallb.io', clientConfig: { service: { path: '/secret' } } }] }
   const content = { body: path, type: 'application/strategic-merge-patch+json' }
   const filled = await server.client.request('PATCH', `${WEBHOOKS}?fieldManager=MetalLB`, content)
@@ -265,22 +268,22 @@ test('an upgrade leaves PowerDNS, HAProxy, their keys and the GlobalService of t
     [1, 1, 2],
   )
   const kept = await server.client.get(WEBHOOKS)
-  assert.deepEqual(fieldAt(kept, 'webhooks'), fieldAt(filled, 'webhooks'), 'Helm leaves the secret path alone')
+  assert.deepEqual(fieldAt(kept, 'webhooks'), fieldAt(filled, 'webhooks'), 'Helm keeps the secret webhook path')
   assert.equal((await server.client.get(BALANCER)).metadata.uid, metadata.uid)
   assert.deepEqual(await secretFiles(), made)
   const [, key = ''] = /^api-key=(\w{40})\n$/.exec(made['pdns.conf'] ?? '') ?? []
   assert.notEqual(key, '')
-  assert.ok(!program.lines.some((line) => JSON.stringify(line).includes(key)), 'the key is in no log')
+  assert.ok(!program.lines.some((line) => JSON.stringify(line).includes(key)), 'the key is never logged')
 })
 
 const namesHaproxy = (one: Manifest | undefined) =>
   /\nHAProxy takes no orders.*: Pod balancer-/.test(String(fieldAt(conditionOf(one), 'message')))
 
-test('a zone that resolvers do not find, and servers that do not answer, are problems of the GlobalServices', async () => {
+test('GlobalServices report an undelegated zone and unreachable HAProxy and PowerDNS Pods', async () => {
   balancer.signal('SIGKILL')
   const message = await ready('shop', 'zoneNotDelegated')
   assert.match(message, /^clients do not find lb\.example\.com: .* needs: lb\.example\.com\. 3600 IN NS /)
-  await observed(server.client, { path: GLOBAL, name: 'web' }, namesHaproxy, 'web names HAProxy')
+  await observed(server.client, { path: GLOBAL, name: 'web' }, namesHaproxy, 'web reports the unreachable HAProxy')
   nameServers[1]?.signal('SIGKILL')
   assert.match(await ready('shop', 'dnsUnreachable'), /^the names of lb\.example\.com stay as they are: /)
 })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The suite for sources and sinks of objects, on the source and the sink of a real API server. */
+/** Runs the ObjectSource and ObjectSink contract suite against the implementations for a real API server. */
 import { after, before } from 'node:test'
 import type { Manifest as Stored } from '../../lab/cluster/api-client.ts'
 import { type ApiServer, startApiServer } from '../../lab/cluster/api-server.ts'
@@ -59,7 +59,10 @@ function openController(): ObjectSource & ObjectSink {
   }
 }
 
-/** As users write it here: a Service has ports, and what the suite leaves out goes to the namespace default. */
+/**
+ * Converts a manifest of the suite into one that the API server accepts: Services get ports, and the namespace defaults
+ * to `default`.
+ */
 function written(manifest: Manifest): Stored {
   const { metadata, ...rest } = asObject(manifest)
   const { labels, annotations, name, namespace: place } = metadata
@@ -69,7 +72,7 @@ function written(manifest: Manifest): Stored {
   return { ...object, spec: { ...spec, ...Object(manifest['spec']) } }
 }
 
-/** One API server serves all tests, one after the other; each leaves it empty. */
+/** Deletes all test objects, because the tests run one after the other against the same API server. */
 async function clear(): Promise<void> {
   const services = `${pathOf(SERVICES)}?${new URLSearchParams({ fieldSelector: 'spec.type=LoadBalancer' }).toString()}`
   for (const path of [services, pathOf(IP_ADDRESS_POOLS)]) {

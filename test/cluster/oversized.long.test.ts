@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The controller and a real API server, with a Service whose labels and status exceed the size limits. */
+/** Tests the controller against a real API server with a Service whose labels and status exceed the size limits. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { startApiServer } from '../../lab/cluster/api-server.ts'
@@ -9,7 +9,7 @@ import { observed } from '../../lab/cluster/observe.ts'
 import { listAt, textAt } from '../../src/lib/unchecked.ts'
 import { addressOf, conditionOf, rightsIn, SERVICES, startLeader } from './controller-stage.ts'
 
-test('the controller refuses an oversized Service until it shrinks, and keeps the conditions of others', async (context) => {
+test('the controller rejects an oversized Service until it shrinks, and preserves the conditions of other controllers', async (context) => {
   const server = await startApiServer()
   context.after(() => server.stop())
   const { client } = server
@@ -30,7 +30,12 @@ test('the controller refuses an oversized Service until it shrinks, and keeps th
   const controller = await startLeader(server.kubeconfigFor('controller'))
   try {
     const place = { path: SERVICES, name: 'web' }
-    await observed(client, place, (web) => conditionOf(web) === 'False objectTooLarge', 'the Service is refused')
+    await observed(
+      client,
+      place,
+      (web) => conditionOf(web) === 'False objectTooLarge',
+      'the Service reports objectTooLarge',
+    )
     await client.apply(service('web'))
     assert.equal(await addressOf(server, 'web'), '192.0.2.1')
     const web = await client.get(`${SERVICES}/web`)

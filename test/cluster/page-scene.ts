@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A small cluster as it looks when something is wrong in it, with what speakers would have written about it. */
+/**
+ * Provides a small, partly unhealthy cluster for the web UI tests, including the status objects that speakers would
+ * write.
+ */
 import type { ApiClient, Manifest } from '../../lab/cluster/api-client.ts'
 import type { ApiServer } from '../../lab/cluster/api-server.ts'
 import { apply, applyCrds } from '../../lab/cluster/apply.ts'
@@ -8,9 +11,9 @@ import { addressOf, rightsIn } from './controller-stage.ts'
 
 const NODES = ['worker-1', 'worker-2', 'worker-3']
 const ROUTERS = { 'tor-a': '10.0.0.253', 'tor-b': '10.0.0.254' }
-/** Who announces what by Layer 2. */
+/** The node that announces each layer 2 Service. */
 const OWNERS = { web: 'worker-1', api: 'worker-2', mail: 'worker-3', dns: 'worker-1' }
-/** A browser that read this as HTML would run it. */
+/** A cross-site scripting payload that a browser would execute if it were rendered as HTML. */
 export const HOSTILE = `<img src=x onerror="document.title='run'">`
 
 const NO_IMAGE = {
@@ -30,7 +33,7 @@ const NO_IMAGE = {
 
 const asking = (name: string, annotations: Readonly<Record<string, string>>) => service(name, {}, { annotations })
 
-/** Fills the cluster, except for what needs addresses. */
+/** Creates the configuration, Nodes and speaker Pods: everything that does not depend on assigned addresses. */
 export async function configure({ client }: ApiServer): Promise<void> {
   await applyCrds(client)
   const peers = Object.entries(ROUTERS).map(([name, peerAddress]) => {
@@ -51,7 +54,7 @@ export async function configure({ client }: ApiServer): Promise<void> {
   await speakerOn(client, 'worker-4', NO_IMAGE)
 }
 
-/** A Pod as the DaemonSet and the kubelet would have made it. */
+/** Creates a speaker Pod as the DaemonSet controller and the kubelet would. */
 async function speakerOn(client: ApiClient, nodeName: string, status: object = {}): Promise<void> {
   const metadata = { name: `speaker-${nodeName}`, namespace: 'metallb-system', labels: { component: 'speaker' } }
   const spec = { nodeName, containers: [{ name: 'speaker', image: 'speaker' }] }
@@ -65,7 +68,7 @@ async function speakerOn(client: ApiClient, nodeName: string, status: object = {
   })
 }
 
-/** Creates the Services and reports them as announced; resolves when they have addresses. */
+/** Creates the Services, waits for their addresses, and writes the status objects that show them as announced. */
 export async function serve(server: ApiServer): Promise<void> {
   const { client } = server
   const edge = { 'metallb.io/address-pool': 'edge' }
@@ -110,7 +113,7 @@ async function announced(client: ApiClient, { name, node, peers }: Announcement)
   })
 }
 
-/** One of them is down. */
+/** Creates a BGPSessionState. The session between worker-2 and tor-b is down. */
 async function session(client: ApiClient, node: string, peer: string): Promise<void> {
   const object = metallb('BGPSessionState', `${node}-${peer}`, {})
   await client.create(object)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The page in a real browser, with the data of a running controller. Pictures are kept in build/test/page/: look at them
- * after each change of the page.
+ * Tests the web UI in a real browser with data from a running controller. Screenshots are saved in build/test/page/;
+ * review them after every change to the UI.
  */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
@@ -55,7 +55,7 @@ after(async () => {
 
 type Look = Readonly<{ width: number; height: number; colorScheme: 'light' | 'dark' }>
 
-/** Opens the page and fails the test if its scripts fail or its policy refuses something. */
+/** Opens the UI, and fails the test on a script error or a Content Security Policy violation. */
 async function opened(url: string, { width, height, colorScheme }: Look = LOOKS[1]): Promise<Page> {
   const page = await browser.newPage({ viewport: { width, height }, colorScheme })
   page.on('pageerror', (error) => assert.fail(error))
@@ -64,7 +64,7 @@ async function opened(url: string, { width, height, colorScheme }: Look = LOOKS[
   return page
 }
 
-test('Services with trouble come first, and a click says why and what would help', async () => {
+test('the UI lists unhealthy Services first, and a click shows the cause and a suggested fix', async () => {
   const page = await opened(URL_OF_PAGE)
   const first = page.locator('#service-list a').first()
   await first.filter({ hasText: 'default/hostile' }).waitFor()
@@ -77,9 +77,9 @@ test('Services with trouble come first, and a click says why and what would help
   await page.close()
 })
 
-test('the map shows the path of the selected Service, and which session is down', async () => {
+test("the UI's map shows the path of the selected Service and the BGP session that is down", async () => {
   const page = await opened(`${URL_OF_PAGE}#service/default/api`)
-  // The controller may still be reading what speakers have written, and the page follows.
+  // The controller may still be reading the speakers' status objects, and the UI updates as it does.
   await page.locator('#map', { hasText: /tor-b\s*✕ 2 of 3 up/ }).waitFor()
   await page.locator('#moves', { hasText: /default\/api\s*→ worker-2/ }).waitFor()
   await page.locator('path.on').nth(1).waitFor({ state: 'attached' })
@@ -88,7 +88,7 @@ test('the map shows the path of the selected Service, and which session is down'
   await page.close()
 })
 
-test('one cause is said once, with its Services, and a missing speaker with the state of its Pod', async () => {
+test('the UI groups Services with the same cause into one finding, and shows the Pod state of a missing speaker', async () => {
   const annotations = { 'metallb.io/address-pool': 'edge' }
   for (const name of ['later', 'latest']) await server.client.create(service(name, {}, { annotations }))
   const page = await opened(URL_OF_PAGE)
@@ -101,7 +101,7 @@ test('one cause is said once, with its Services, and a missing speaker with the 
   await page.close()
 })
 
-test('the page says what the second look has seen, that the ring is torn, and counts found connections', async () => {
+test('the UI shows L2 probe results, indirectly reachable speakers and the number of forwarded connections', async () => {
   const relayed = 'worker-1 and worker-2 reach each other only through worker-3: open port 7946'
   const results = [{ result: 'OK', node: 'worker-1', addresses: [await addressOf(server, 'web')] }]
   await reports(server.client, 'worker-2', {
@@ -117,7 +117,7 @@ test('the page says what the second look has seen, that the ring is torn, and co
   await page.close()
 })
 
-test('a new Service appears by itself, also as a square of its pool', async () => {
+test('the UI shows a new Service without a reload, in the list and in the grid of its pool', async () => {
   const page = await opened(URL_OF_PAGE)
   await page
     .getByRole('link', { name: /default\/web/ })
@@ -134,7 +134,7 @@ test('a new Service appears by itself, also as a square of its pool', async () =
   await page.close()
 })
 
-test('text of the cluster is never read as HTML', async () => {
+test('the UI never renders text from the cluster as HTML', async () => {
   const page = await opened(`${URL_OF_PAGE}#service/default/hostile`)
   await page.locator('#answer .verdict', { hasText: '<img' }).waitFor()
   assert.ok((await page.locator('#answer').innerText()).includes(HOSTILE.slice(0, 10)))
@@ -143,7 +143,7 @@ test('text of the cluster is never read as HTML', async () => {
   await page.close()
 })
 
-test('the keyboard reaches a Service, selects it, and keeps its place when the data changes', async () => {
+test('the UI lets the keyboard select a Service and keeps the focus when the data changes', async () => {
   const page = await opened(URL_OF_PAGE)
   await page.locator('#service-list a').first().waitFor()
   await page.getByRole('searchbox').focus()
@@ -160,7 +160,7 @@ test('the keyboard reaches a Service, selects it, and keeps its place when the d
 })
 
 for (const look of LOOKS) {
-  test(`${look.name}: a picture, nothing wider than the window, and axe finds nothing`, async () => {
+  test(`the UI has no horizontal overflow and no axe accessibility violations in the ${look.name} viewport`, async () => {
     const page = await opened(`${URL_OF_PAGE}#service/default/late`, look)
     await page.getByRole('heading', { name: 'What would help' }).waitFor()
     if (look.name === 'wall')
@@ -170,7 +170,7 @@ for (const look of LOOKS) {
         .click()
     await page.screenshot({ path: join(PICTURES, `${look.name}.png`), fullPage: look.name === 'phone' })
     assert.equal(await page.evaluate('document.documentElement.scrollWidth'), look.width)
-    await page.evaluate(AXE) // by the debugger, to which the policy does not apply
+    await page.evaluate(AXE) // This runs through the debugger, to which the Content Security Policy does not apply.
     const found = await page.evaluate('axe.run().then(({ violations }) => violations)')
     assert.deepEqual(found, [])
     await page.close()
@@ -189,7 +189,7 @@ async function answerTo(
   return await promise
 }
 
-test('a name that leads to 127.0.0.1, and other web pages, get nothing', async () => {
+test('the UI server rejects DNS rebinding and cross-site requests', async () => {
   const [status] = await answerTo('/api/v1/status', {})
   assert.equal(status, 200)
   assert.equal((await answerTo('/api/v1/status', { host: `rebound.example:${PORT}` }))[0], 403)
@@ -197,8 +197,8 @@ test('a name that leads to 127.0.0.1, and other web pages, get nothing', async (
   assert.equal((await answerTo('/api/v1/state', {}))[0], 404)
 })
 
-test('kubectl metallb page forwards a port to the Pod that leads, and names the address', () => {
-  const home = dirname(server.kubeconfig) // kubectl keeps a cache there
+test("the plugin's UI command forwards a port to the leader Pod and prints the URL", () => {
+  const home = dirname(server.kubeconfig) // kubectl keeps its cache there.
   const kubectl = join(home, 'kubectl')
   // There is no kubelet that could forward a port.
   const forwards = `[ "$1" != port-forward ] || { echo "$@" >&2; echo "Forwarding from 127.0.0.1:${PORT} -> 7480"; exit; }`
@@ -209,7 +209,7 @@ test('kubectl metallb page forwards a port to the Pod that leads, and names the 
   assert.equal(stdout, `${URL_OF_PAGE} shows the cluster until you press ctrl-C\n`)
 })
 
-test('metallb page writes a file that needs no controller, and 2,000 Services are drawn in a second', async () => {
+test('the UI exports to a standalone HTML file that renders 2,000 Services within a second', async () => {
   const listening = await controller?.said('listening')
   const path = join(dirname(server.kubeconfig), 'page.html')
   execFileSync(LAUNCHER, ['page', '-o', path, '--run-dir', dirname(String(listening?.['socket']))])
@@ -232,13 +232,13 @@ test('metallb page writes a file that needs no controller, and 2,000 Services ar
     path,
     html.replace(json, () => JSON.stringify(data).replaceAll('<', '\\u003c')),
   )
-  // What else runs here slows the page down, too, so the best of a few tries counts.
+  // Use the best of a few attempts, because other load on the machine slows down rendering.
   let seconds = Number.POSITIVE_INFINITY
   for (let tries = 0; tries < 5 && seconds >= 1; tries++) seconds = Math.min(seconds, await secondsToDraw(path))
   assert.ok(seconds < 1, `${seconds} s`)
 })
 
-/** Processor time that the browser takes for the page with its 2,000 Services. */
+/** Returns the CPU time in seconds that the browser needs to render the file with its 2,000 Services. */
 async function secondsToDraw(path: string): Promise<number> {
   const page = await browser.newPage()
   const session = await page.context().newCDPSession(page)
@@ -250,7 +250,7 @@ async function secondsToDraw(path: string): Promise<number> {
   return metrics.find(({ name }) => name === 'TaskDuration')?.value ?? Number.NaN
 }
 
-test('the page says that the controller does not answer, and what to do', async () => {
+test('the UI reports that the controller is unreachable and how to reconnect', async () => {
   const page = await browser.newPage()
   await page.goto(URL_OF_PAGE)
   await page.locator('#service-list a').first().waitFor()

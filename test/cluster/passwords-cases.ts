@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How the password of a BGPPeer comes from its Secret to a speaker, who may not read that Secret. The tests are one story.
- * passwords.test.ts runs this file in a namespace.
+ * Tests how a BGPPeer's password gets from its Secret to a speaker that has no permission to read that Secret. The
+ * tests run in order. passwords.test.ts runs this file in a network namespace.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -71,7 +71,7 @@ function secret(password: string): Manifest {
   return { apiVersion: 'v1', kind: 'Secret', metadata, type: 'kubernetes.io/basic-auth', stringData: { password } }
 }
 
-test('a speaker may read the copy of passwords, and no other Secret', async () => {
+test('the speaker can read the Secret with the copied BGP passwords and no other Secret', async () => {
   const asked = server.clientFor('system:serviceaccount:metallb-system:speaker')
   const answers = await Promise.all(
     ['', '/metallb-webhook-cert', '/memberlist', named('metallb-webhook-cert'), named(COPY)].map(async (path) => {
@@ -83,7 +83,7 @@ test('a speaker may read the copy of passwords, and no other Secret', async () =
 
 const named = (name: string) => `?fieldSelector=metadata.name%3D${name}`
 
-test('a peer and its Secret become a session, and nobody takes the way for an error', async () => {
+test('a BGPPeer with a password Secret establishes a session, and the speaker logs no error while the password is copied', async () => {
   await apply(client, [secret('first'), pool('a', '192.0.2.0/24'), PEER])
   await until(() => router.open === 1, 'a session with the password', 20_000)
   assert.deepEqual(
@@ -92,7 +92,7 @@ test('a peer and its Secret become a session, and nobody takes the way for an er
   )
 })
 
-test('another password is in use at once', async () => {
+test('a changed BGP password takes effect within a second', async () => {
   const tookMs: number[] = []
   for (const password of ['second', 'third', 'fourth']) {
     const { sessions } = router
@@ -105,7 +105,7 @@ test('another password is in use at once', async () => {
   assert.ok(Math.min(...tookMs) < 1000, `it took ${tookMs.join()} ms`)
 })
 
-test('the command of docs/guides/change-a-password.md brings the session back', async () => {
+test('the command in the password rotation guide re-establishes the BGP session', async () => {
   const guide = readFileSync(join(import.meta.dirname, '../../docs/guides/change-a-password.md'), 'utf8')
   const [command = ''] = commandsOf(guide)
   const { sessions } = router
@@ -115,7 +115,7 @@ test('the command of docs/guides/change-a-password.md brings the session back', 
   await until(() => router.sessions > sessions, 'a session with the new password', 20_000)
 })
 
-test('the session stays while there are neither controllers nor a copy', async () => {
+test('the BGP session stays up without controllers and without the copied passwords', async () => {
   const { sessions } = router
   await controller.stop()
   await client.delete({ apiVersion: 'v1', kind: 'Secret', metadata: { name: COPY, namespace: 'metallb-system' } })
@@ -123,12 +123,12 @@ test('the session stays while there are neither controllers nor a copy', async (
   assert.deepEqual([router.open, router.sessions], [1, sessions])
 })
 
-test('a speaker that starts then says what it waits for, and has its session once a controller is there', async () => {
+test('a speaker that starts without the copied passwords reports the pending Secret and connects once a controller runs', async () => {
   await speaker.kill()
   speaker = await start('speaker', 'speaker-b', SPEAKER_PORT)
   const said = await speaker.said(({ code }) => code === 'awaitedSecret')
   assert.match(said.msg, /^Secret tor-password has not reached this speaker/)
-  await speaker.said('ready') // all else is as it was
+  await speaker.said('ready') // The rest of the configuration is unaffected.
   const { sessions } = router
   controller = await start('controller', 'controller-b', CONTROLLER_PORT)
   await until(() => router.sessions > sessions, 'a session of the new speaker', 20_000)

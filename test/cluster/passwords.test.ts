@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** In a network namespace of their own, where there is a router. */
+/** Runs the BGP password tests in a dedicated network namespace that contains a router. */
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 
-test('passwords of BGP peers with a real API server (passwords-cases.ts, in a network namespace)', () =>
+test('BGP passwords reach the speakers from their Secrets through the controller', () =>
   runTestsInNamespace(join(import.meta.dirname, 'passwords-cases.ts')))

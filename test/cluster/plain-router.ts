@@ -9,13 +9,16 @@ import { listenTcp } from '../../src/os/bgp-tcp-listen.ts'
 
 const KEEPALIVE_MS = 20_000
 
-/** A router in this process that agrees to every session and hears IPv4 routes: enough for what a cluster shows of it. */
+/**
+ * A minimal in-process BGP router that accepts every session and records IPv4 routes, which is enough for the API
+ * server tests.
+ */
 export class PlainRouter {
-  /** Prefixes that it was told of, and not told to forget. */
+  /** Prefixes that were advertised to this router and not withdrawn. */
   readonly routes = new Set<string>()
-  /** Sessions that were agreed on so far. */
+  /** Total number of sessions accepted so far. */
   sessions = 0
-  /** False: it answers an OPEN with capabilities by NOTIFICATION 2/4. */
+  /** If false, an OPEN with capabilities is rejected with NOTIFICATION 2/4 (Unsupported Optional Parameter). */
   takesCapabilities = true
   readonly #asn: number
   #listener: PeerListener | null = null
@@ -25,7 +28,7 @@ export class PlainRouter {
     this.#asn = asn
   }
 
-  /** Resolves when it can be dialled, by those who know the password if there is one. */
+  /** Resolves when the router accepts connections. If a password is given, peers must use it for TCP MD5. */
   async listen(address: string, port: number, password?: string): Promise<void> {
     this.#listener = await listenTcp({
       local: { address, port },
@@ -35,17 +38,17 @@ export class PlainRouter {
     })
   }
 
-  /** Of sessions from now on. */
+  /** Sets the TCP MD5 password for future sessions. */
   setPassword(password: string): void {
     this.#listener?.setPeers(whoKnows(password))
   }
 
-  /** Sessions that are there. */
+  /** Number of currently open BGP connections. */
   get open(): number {
     return this.#streams.size
   }
 
-  /** Ends all sessions as a crash does; nobody can dial it any more. */
+  /** Drops all sessions as in a crash, and stops listening. */
   stop(): void {
     this.#listener?.close()
     for (const stream of this.#streams) stream.destroy()

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What we show at /metrics, as Prometheus' own checker reads it. */
+/** Lints the output of /metrics with promtool. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -21,7 +21,7 @@ const SERVICE = 'default/we\\"b\n'
 
 const DROPS = { operation: 1, destination: 0, notAnnounced: 0, notOnInterface: 0, malformed: 0, suspended: 0 }
 
-/** Every metric of both daemons, with at least one series each. */
+/** Renders every metric of the controller and the speaker, with at least one series each. */
 function everything(): string {
   const metrics = new Metrics()
   registerProcessMetrics(metrics, 'both', systemClock)
@@ -53,7 +53,10 @@ function everything(): string {
   return metrics.render()
 }
 
-/** MetalLB's names, and those of guides, which dashboards and alerts have: they break the custom, and stay. */
+/**
+ * Expected lint warnings. These metric names from MetalLB and the guides break Prometheus conventions, but dashboards
+ * and alerts rely on them.
+ */
 const AGAINST_CUSTOM = [
   'metallb_allocator_addresses_in_use_total non-counter metrics should not have "_total" suffix',
   'metallb_allocator_addresses_total non-counter metrics should not have "_total" suffix',
@@ -68,19 +71,19 @@ const AGAINST_CUSTOM = [
   'metallb_layer2_responses_sent counter metrics should have "_total" suffix',
 ]
 
-test('promtool reads every line, and complains of inherited names alone', () => {
+test('promtool parses all metrics and warns only about inherited metric names', () => {
   const { error, stderr } = spawnSync('promtool', ['check', 'metrics'], { input: everything(), encoding: 'utf8' })
   assert.ifError(error)
   assert.deepEqual(stderr.trim().split('\n').toSorted(), AGAINST_CUSTOM)
 })
 
-test('a line that promtool does not understand is said, so that the test above means something', () => {
+test('promtool reports a malformed metrics line, which shows that the lint check can fail', () => {
   const { status, stderr } = spawnSync('promtool', ['check', 'metrics'], { input: 'a{b="c} 1\n', encoding: 'utf8' })
   assert.equal(status, 1)
   assert.match(stderr, /error while linting/)
 })
 
-test('Prometheus without the operator finds Pods with either kind of address, as the example configures it', () => {
+test('the example Prometheus configuration without the operator discovers Pods with IPv4 and IPv6 addresses', () => {
   const text = readFileSync(join(import.meta.dirname, '../../examples/monitoring/prometheus.yml'), 'utf8')
   const [{ kubernetes_sd_configs: _, ...job }] = parse(text).scrape_configs
   const found = ['192.0.2.1', '2001:db8::1'].map((address) => {
@@ -91,9 +94,9 @@ test('Prometheus without the operator finds Pods with either kind of address, as
     ])
     return { targets: ['pod'], labels: { __meta_kubernetes_pod_ip: address, ...Object.fromEntries(labels) } }
   })
-  const file = join(scratchDirectory('prometheus'), 'prometheus.json') // JSON is YAML, too
+  const file = join(scratchDirectory('prometheus'), 'prometheus.json') // JSON is valid YAML.
   writeFileSync(file, JSON.stringify({ scrape_configs: [{ ...job, static_configs: found }] }))
-  const check = ['check', 'service-discovery', '--timeout=3s'] // it waits that long in any case
+  const check = ['check', 'service-discovery', '--timeout=3s'] // promtool always waits for the full timeout.
   const { stdout } = spawnSync('promtool', [...check, file, job.job_name], { encoding: 'utf8' })
   const instances = [...stdout.matchAll(/"instance": "(.*)"/g)].map(([, instance]) => instance)
   assert.deepEqual(new Set(instances), new Set(['192.0.2.1:7472', '[2001:db8::1]:7472']))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A day of an installation, told so that the programs need each right they have; then what they were granted is compared
- * with what the audit log says they did. rights.test.ts runs this file in a namespace.
+ * Runs a scenario in which the controller and speaker need each of their RBAC permissions, then compares the granted
+ * permissions with the audit log. rights.test.ts runs this file in a network namespace.
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -47,7 +47,7 @@ after(async () => {
   await server.stop()
 })
 
-test('nothing was refused, and nothing is granted that was not needed in a whole day', async () => {
+test('the controller and speaker are never denied a request and use every RBAC permission that they are granted', async () => {
   await startAll()
   await configure()
   await refuseAndServe()
@@ -66,7 +66,7 @@ test('nothing was refused, and nothing is granted that was not needed in a whole
   assert.deepEqual([...new Set(podLists())], ['app=metallb,component=speaker', 'spec.nodeName=node-1'])
 })
 
-test('the Secret of the member list is what speakers of either kind take, and goes with the Deployment', async () => {
+test("the memberlist Secret has the format that MetalLB's speakers also accept, and is owned by the controller Deployment", async () => {
   const secret = await client.get('/api/v1/namespaces/metallb-system/secrets/memberlist')
   assert.deepEqual(Object.keys(Object(fieldAt(secret, 'data'))), ['secretkey'])
   const key = Buffer.from(String(fieldAt(secret, 'data', 'secretkey')), 'base64').toString()
@@ -77,7 +77,10 @@ test('the Secret of the member list is what speakers of either kind take, and go
   assert.deepEqual(fieldAt(secret, 'metadata', 'ownerReferences'), [owner])
 })
 
-/** By which selectors speakers have listed Pods: those of the ring, and their own where nobody told its name. */
+/**
+ * Returns the selectors with which speakers listed Pods: for memberlist peers, and for their own Pod if its name is not
+ * in the environment.
+ */
 function podLists(): string[] {
   const lists = server.auditEvents().filter(({ verb, objectRef, user }) => {
     return verb === 'list' && objectRef?.resource === 'pods' && user.username.endsWith(':speaker')
@@ -88,12 +91,12 @@ function podLists(): string[] {
   })
 }
 
-/** Two controllers, of which one serves webhooks, and a speaker. */
+/** Starts two controllers, of which one serves webhooks, and a speaker. */
 async function startAll(): Promise<void> {
   const controller = await startPod(server, { program: 'controller', name: 'controller-a', port: CONTROLLER_PORT })
   programs.push(controller)
   await Promise.all([controller.said('leading'), controller.said('webhooks are ready')])
-  const args = ['--webhook-mode=disabled'] // the port of the webhooks is taken here
+  const args = ['--webhook-mode=disabled'] // The first controller already uses the webhook port.
   const standby = await startPod(server, { program: 'controller', name: 'controller-b', port: STANDBY_PORT, args })
   programs.push(standby)
   await standby.said('ready')
@@ -105,7 +108,10 @@ async function startAll(): Promise<void> {
   assert.deepEqual({ bind, encryption }, { bind: '10.0.0.1:7946', encryption: 'AES-GCM' })
 }
 
-/** By both protocols; nobody answers where the router should be, who is to keep routes while a speaker is replaced. */
+/**
+ * Configures layer 2 and BGP. Nothing listens at the peer's address. The peer has graceful restart, to keep routes
+ * while a speaker is replaced.
+ */
 async function configure(): Promise<void> {
   const passwordSecret = { name: 'tor-password' }
   const peering = { myASN: 64500, peerASN: 64501, peerAddress: '10.0.0.9', enableGracefulRestart: true, passwordSecret }
@@ -116,7 +122,7 @@ async function configure(): Promise<void> {
   await apply(client, [service('web'), endpointSlice('web', [NODE])])
   const web = await observed(client, { path: SERVICES, name: 'web' }, hasAddress, 'web has an address')
   assert.equal(fieldAt(web, 'status', 'loadBalancer', 'ingress', 0, 'ip'), '192.0.2.1')
-  await statuses('the speaker says that it announces', (subjects) => subjects.includes('web'))
+  await statuses('the speaker reports that it announces', (subjects) => subjects.includes('web'))
   const first = await copyOfPasswords(() => true)
   await apply(client, [password('second')])
   await copyOfPasswords((copy) => copy.metadata.resourceVersion !== first?.metadata.resourceVersion)
@@ -136,7 +142,7 @@ function asks(address: string): Manifest {
   return service('asks', {}, { annotations: { 'metallb.io/loadBalancerIPs': address } })
 }
 
-/** The same refusal twice: its Event is made, and then counted. */
+/** Provokes the same allocation failure twice, so that its Event is created and then patched with a new count. */
 async function refuseAndServe(): Promise<void> {
   await client.create(asks('203.0.113.1'))
   await eventAbout('asks', 1)
@@ -176,26 +182,36 @@ async function statusAt(port: number, path: string): Promise<number> {
   return response.statusCode
 }
 
-/** The speaker withdraws, announces again, and at last has nothing to say about the Service. */
+/** Makes the speaker withdraw a Service, announce it again, and finally delete its status objects. */
 async function moveAround(): Promise<void> {
   await client.delete(endpointSlice('web', [NODE]))
-  await statuses('the speaker says that it does not announce', (subjects) => !subjects.includes('web'))
+  await statuses('the speaker reports that it does not announce', (subjects) => !subjects.includes('web'))
   await client.create(endpointSlice('web', [NODE]))
-  await statuses('the speaker says that it announces again', (subjects) => subjects.includes('web'))
+  await statuses('the speaker reports that it announces again', (subjects) => subjects.includes('web'))
   await client.delete(service('web'))
-  await statuses('the speaker says nothing of what is gone', (subjects) => !subjects.includes('web'))
+  await statuses('the speaker has no status for the deleted Service', (subjects) => !subjects.includes('web'))
 }
 
-/** A Service without endpoints has an address that nobody announces; the controller asks for them, and says so. */
+/**
+ * Creates a Service without endpoints, which no node announces. The controller then reads its EndpointSlices and
+ * reports the reason.
+ */
 async function silence(): Promise<void> {
   await client.create(service('quiet'))
-  const quiet = await observed(client, { path: SERVICES, name: 'quiet' }, isUnannounced, 'quiet is said to be silent')
+  const quiet = await observed(
+    client,
+    { path: SERVICES, name: 'quiet' },
+    isUnannounced,
+    'quiet is reported as not announced',
+  )
   assert.match(String(announcedOf(quiet)?.['message']), /^default\/quiet has no endpoint that can serve/)
   await client.create(endpointSlice('quiet', [NODE]))
-  await observed(client, { path: SERVICES, name: 'quiet' }, isAnnounced, 'quiet is said to be announced')
+  await observed(client, { path: SERVICES, name: 'quiet' }, isAnnounced, 'quiet is reported as announced')
 }
 
-/** One object of each kind comes and goes: each of the three processes looks why. */
+/**
+ * Creates and deletes one object of each kind, so that each of the three processes checks whether its CRD was removed.
+ */
 async function tidyUp(): Promise<void> {
   const extra = [
     pool('extra', '198.51.100.0/28'),
@@ -203,21 +219,21 @@ async function tidyUp(): Promise<void> {
     metallb('BGPPeer', 'extra', { myASN: 64500, peerASN: 64501, peerAddress: '10.0.0.8' }, 'v1beta2'),
   ]
   await apply(client, extra)
-  // It is written after three seconds, when all three processes know these objects.
+  // The session state is written after three seconds, by which time all three processes have seen these objects.
   await observedAll(client, SESSION_STATES, {
     holds: (all) => [...all.values()].some(({ status }) => fieldAt(status, 'bgpPeer') === 'extra'),
-    what: 'the speaker says that it has no session with extra',
+    what: 'the speaker reports that it has no session with extra',
   })
   await client.create(service('brief'))
   const note = { path: RESERVATIONS, name: 'service.default.brief' }
-  await observed(client, note, (object) => object !== undefined, 'the controller notes the address')
+  await observed(client, note, (object) => object !== undefined, 'the controller creates a retention record')
   await client.delete(service('brief'))
-  await observed(client, note, (object) => object === undefined, 'the address is no longer kept')
+  await observed(client, note, (object) => object === undefined, 'the address is no longer retained')
   for (const object of extra) await client.delete(object)
-  const expected = programs.length * (extra.length + 1) // the first one is made at the start
+  const expected = programs.length * (extra.length + 1) // Each process also reads a CRD once at startup.
   await until(
     () => countLooks() >= expected || undefined,
-    () => `${countLooks()} looks at definitions`,
+    () => `${countLooks()} CRD reads`,
     10_000,
   )
 }
@@ -245,8 +261,8 @@ function isAnnounced(object: Manifest | undefined): boolean {
 }
 
 /**
- * Another speaker, which is not told the name of its Pod, finds it among those of the node. While a BGPPeer has an error,
- * it and another controller begin from what was valid before.
+ * Replaces the speaker by one that has no Pod name in its environment and must find its Pod among those of the node.
+ * Because a BGPPeer is invalid, that speaker and an additional controller start from the last valid configuration.
  */
 async function replaceSpeaker(): Promise<void> {
   const [, , speaker] = programs
@@ -267,7 +283,7 @@ async function replaceSpeaker(): Promise<void> {
   await observedAll(client, L2_STATUSES, {
     holds: (all) =>
       [...all.values()].some((one) => fieldAt(one, 'metadata', 'ownerReferences', 0, 'name') === 'speaker-b'),
-    what: 'a status that belongs to the Pod of the second speaker',
+    what: 'a status is owned by the Pod of the second speaker',
   })
   const args = ['--webhook-mode=disabled']
   const another = await startPod(server, { program: 'controller', name: 'controller-c', port: ANOTHER_PORT, args })
@@ -277,7 +293,7 @@ async function replaceSpeaker(): Promise<void> {
   await client.delete(odd)
 }
 
-/** The leader goes, the other one takes over. */
+/** Stops the leader, lets the standby take over, and then stops all components. */
 async function endTheDay(): Promise<void> {
   const [leader, standby, speaker] = programs
   assert.ok(leader && standby && speaker)
@@ -295,11 +311,11 @@ function hasAddress(object: Manifest | undefined): boolean {
 async function eventAbout(name: string, times: number): Promise<void> {
   await observedAll(client, `${EVENTS}?fieldSelector=involvedObject.name%3D${name}`, {
     holds: (events) => [...events.values()].some((event) => Number(fieldAt(event, 'count')) >= times),
-    what: `an Event about ${name} that counts ${times}`,
+    what: `an Event for ${name} has a count of ${times}`,
   })
 }
 
-/** Of either protocol. */
+/** Waits until the Service names in both the ServiceL2Status and the ServiceBGPStatus objects satisfy the predicate. */
 async function statuses(what: string, holds: (services: readonly unknown[]) => boolean): Promise<void> {
   for (const path of [L2_STATUSES, BGP_STATUSES]) {
     await observedAll(client, path, {

@@ -3,5 +3,5 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 
-test('rights as small as they can be (rights-cases.ts, in a network namespace)', () =>
+test('the install manifests grant the controller and speaker exactly the RBAC permissions that they use', () =>
   runTestsInNamespace(join(import.meta.dirname, 'rights-cases.ts')))

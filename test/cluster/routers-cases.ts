@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What routers of others see of the guides' blocks about BGP: one cluster, the guides' worlds one after the other, in
- * this order. Titles begin with the blocks' numbers. routers.long.test.ts runs this file.
+ * Tests what third-party routers receive for the guides' BGP code blocks. The guides run in this order against one
+ * cluster. Titles start with the block numbers. routers.long.test.ts runs this file.
  */
 import './routers-several-cases.ts'
 import './routers-scripts-cases.ts'

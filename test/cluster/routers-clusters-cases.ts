@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The guide to several clusters: two routers with passwords and BFD see its first cluster, and so does the link. */
+/**
+ * Tests the first cluster of the third-party multi-cluster guide, as seen by two routers with passwords and BFD and by
+ * a client on the link.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { endpointSlice } from '../../lab/cluster/objects.ts'
@@ -36,7 +39,7 @@ const sessions = async () =>
     ),
   )
 
-test('0.9, 0.12: two sessions with each node, with passwords and BFD, and an application at both routers', async () => {
+test("0.9, 0.12: both routers have a session with password and BFD to each node and receive the application's route", async () => {
   await world.clear()
   await scene.move(ADDRESSES)
   await Promise.all([scene.startRouter('router-1', TOLD), scene.startRouter('router-2', TOLD)])
@@ -53,7 +56,7 @@ test('0.9, 0.12: two sessions with each node, with passwords and BFD, and an app
     }
   }
   await routesAre(scene, both('64500:100'))
-  await becomes('echoes of ours come back from both', async () => {
+  await becomes('both routers return BFD echo packets', async () => {
     const { '10.0.0.1': first = 0, '10.0.0.2': second = 0 } = await scene.metric(
       'node-1',
       'metallb_bfd_echo_packet_input',
@@ -62,13 +65,13 @@ test('0.9, 0.12: two sessions with each node, with passwords and BFD, and an app
   })
 })
 
-test('0.5, 0.9: the same address is answered on the link', async () => {
+test('0.5, 0.9: the address that is advertised over BGP also gets ARP replies', async () => {
   const asked = ['arping', '-c', '1', '-w', '5', '-I', 'eth0', '192.168.100.1']
   const answer = await scene.host('client').run(asked)
   assert.match(answer, /(?:reply|bytes) from .*(?:02:00:00:00:00:0[bcd])/i)
 })
 
-test('0.9: sessions stay when the profile or a community changes', async () => {
+test('0.9: BGP sessions stay up when the BFD profile or a community changes', async () => {
   for (const name of ['router-1', 'router-2'] as const) await bfdIsUp(scene, name, NODES)
   await sessionsAre(scene, BOTH)
   const before = await sessions()
@@ -80,7 +83,7 @@ test('0.9: sessions stay when the profile or a community changes', async () => {
   await bfdIsUp(scene, 'router-1', NODES)
 })
 
-test('0.24: what commands print of these sessions', async () => {
+test('0.24: vtysh and the speaker log show the established BGP sessions', async () => {
   const { status, stdout, stderr } = await scene.inPod('node-2', 'vtysh', '-c', 'show bgp summary')
   assert.deepEqual([status, stderr], [0, ''])
   for (const at of [1, 2]) assert.match(stdout, new RegExp(`^10\\.0\\.0\\.${at} +4 +64501 `, 'm'))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The guide for an enterprise: one router beside layer 2, then a primary and a secondary one with passwords in Secrets. */
+/**
+ * Tests the third-party enterprise guide with real routers: one router alongside layer 2, then a primary and a
+ * secondary router with passwords in Secrets.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { guide, only } from './guide-text.ts'
@@ -19,7 +22,7 @@ const ADDRESSES = {
   'router-2': '10.0.1.2/16',
   client: '10.0.9.9/16',
 } as const
-/** It would hold a session for longer than the guide says. */
+/** The router offers a longer hold time than the guide, so that the guide's value is negotiated. */
 const TOLD = { asn: 65_000, remoteAs: 65_001, holdS: 240, bfd: { intervalMs: 150, multiplier: 3 } } as const
 const [PRIMARY, SECONDARY] = ['secure-bgp-password-primary', 'secure-bgp-password-secondary']
 const CORE = `apiVersion: metallb.io/v1beta1
@@ -39,7 +42,7 @@ async function makeSecret(name: string, password: string): Promise<void> {
 
 const path = (node: NodeName) => `10.0.3.200/32 ${node} [65001] 65000:100`
 
-test('4.5: the owner of the source address has a session with a password of a Secret, and BFD of 450 ms', async () => {
+test('4.5: only the node that has the source address establishes a session, with a password from a Secret and 450 ms BFD', async () => {
   await world.clear()
   await scene.move(ADDRESSES)
   await scene.startRouter('router-1', { ...TOLD, password: PRIMARY, nodes: ['node-1'] })
@@ -57,7 +60,7 @@ test('4.5: the owner of the source address has a session with a password of a Se
   }
 })
 
-test('4.5: a Service of the other pool is answered on the link', async () => {
+test('4.5: a Service in the layer 2 pool gets ARP replies', async () => {
   const address = await worlds.addPlain('lan', '{ metallb.io/address-pool: layer2-pool }')
   assert.equal(address, '10.0.3.100')
   const asked = ['arping', '-c', '1', '-w', '5', '-I', 'eth0', address]
@@ -65,16 +68,16 @@ test('4.5: a Service of the other pool is answered on the link', async () => {
   await kubectl(scene, 'delete', 'service', 'lan')
 })
 
-test('4.17, 4.18: what commands say of a session: the summary, the port of the router, the messages', async () => {
+test("4.17, 4.18: vtysh shows the summary and enables message logging, and nc probes the router's BGP port", async () => {
   const summary = await scene.inPod('node-1', 'vtysh', '-c', 'show bgp summary')
   assert.equal(summary.status, 0)
   assert.match(summary.stdout, /^10\.0\.1\.1 +4 +65000 /m)
-  // A node of whom the router expects signed segments (RFC 2385) is not answered without a signature.
+  // The router ignores unsigned segments from a node that must use TCP MD5 signatures (RFC 2385).
   assert.equal((await scene.inPod('node-2', 'nc', '-zv', '10.0.1.1', '179')).status, 0)
   const unsigned = await scene.inPod('node-1', 'nc', '-zv', '-w', '1', '10.0.1.1', '179')
   assert.match(unsigned.stderr, /timed out/)
   const ownPort = await scene.inPod('node-1', 'nc', '-zv', '10.0.2.11', '179')
-  assert.equal(ownPort.status, 1, 'nobody listens there')
+  assert.equal(ownPort.status, 1, 'the other node does not listen on port 179')
   assert.match(ownPort.stderr, /refused/)
   const debugging = await scene.inPod('node-1', 'vtysh', '-c', 'debug bgp neighbor 10.0.1.1')
   assert.deepEqual([debugging.status, debugging.stderr], [0, ''])
@@ -87,9 +90,9 @@ test('4.17, 4.18: what commands say of a session: the summary, the port of the r
   assert.equal((await scene.inPod('node-1', 'vtysh', '-c', 'no debug bgp neighbor 10.0.1.1')).status, 0)
 })
 
-test('4.17: the script that looks around: all its sections, and no node has an open port for routers', async () => {
+test('4.17: the diagnostic script prints all its sections and finds port 179 closed on every node', async () => {
   const { status, stdout, stderr } = await runScript(scene, { host: 'client', text: guide('4.17-diagnostics.sh') })
-  assert.equal(status, 1, 'as the last of its questions')
+  assert.equal(status, 1, 'the exit status is that of its last command')
   const sections = stdout.split(/^=== .* ===\n/m).slice(1)
   assert.deepEqual(
     sections.map((section) => section.trim() !== ''),
@@ -100,7 +103,7 @@ test('4.17: the script that looks around: all its sections, and no node has an o
   assert.equal([...stderr.matchAll(/^nc: .*179.*refused/gm)].length, 3, stderr)
 })
 
-test('4.6, 4.10: one session each with the timers and by the alias of the guide, once there are the Secrets', async () => {
+test("4.6, 4.10: once the Secrets exist, each router has one session with the guide's timers and community alias", async () => {
   await world.clear()
   await scene.startRouter('router-2', { ...TOLD, password: SECONDARY, nodes: ['node-2'] })
   await world.applied(`${guide('4.6-peers.yaml')}---\n${CORE}`)
@@ -120,7 +123,7 @@ test('4.6, 4.10: one session each with the timers and by the alias of the guide,
   }
 })
 
-test('4.10: another password in a Secret opens that one session anew, and no other', async () => {
+test('4.10: changing the password in a Secret restarts only the session that uses it', async () => {
   await bfdIsUp(scene, 'router-1', ['node-1'])
   await bfdIsUp(scene, 'router-2', ['node-2'])
   await sessionsAre(scene, { 'router-1': ['node-1'], 'router-2': ['node-2'] })
@@ -128,7 +131,7 @@ test('4.10: another password in a Secret opens that one session anew, and no oth
   await scene.router('router-2').command(`configure terminal\nrouter bgp 65000\nneighbor 10.0.2.11 password changed`)
   const stringData = { password: 'changed' }
   await kubectl(scene, 'patch', 'secret', 'bgp-auth-secondary', ...SYSTEM, '-p', JSON.stringify({ stringData }))
-  await becomes('the session is a new one', async () => {
+  await becomes('the session is re-established', async () => {
     const now = await sessionId(scene, 'router-2', 'node-2')
     return now !== '' && now !== second
   })

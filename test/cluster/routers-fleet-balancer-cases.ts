@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * In front of the three clusters: a fourth one with the nginx of the guide, and the guide's scripts. Titles begin with the
- * blocks' numbers. routers-fleet.ts brings this file together with others.
+ * Tests a fourth cluster that runs the guide's nginx in front of the three clusters, and the guide's scripts. Titles
+ * start with the block numbers. routers-fleet.ts imports this file.
  */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
@@ -30,11 +30,11 @@ assert.ok(primary)
 const ADDRESS = '192.168.100.200'
 const NODE = { name: 'global-1', address: '10.0.0.41', podAddress: '10.244.41.2' }
 const PLACE: ClusterPlan = { name: 'global', asn: 64_504, host: 'cluster-global', address: '10.0.0.40', nodes: [NODE] }
-/** The image that the guide names has this module built in. Debian's package has it as a file. */
+/** The guide's image has the stream module built in, whereas Debian's package ships it as a loadable file. */
 const WITH_STREAMS = ['-g', 'load_module /usr/lib/nginx/modules/ngx_stream_module.so; daemon off;']
 /**
- * Ten of their seconds pass in one of ours, for the guide's script and for nginx alike: the pauses of the one and the time
- * limits of the other are in proportion to each other as they are written. The clusters have our time.
+ * Runs the guide's script and nginx at ten times real speed, so that the script's sleeps and nginx's timeouts keep
+ * their proportions. The clusters run in real time.
  */
 const HURRIED = ['faketime', '-f', '+0 x10']
 
@@ -47,7 +47,7 @@ after(async () => {
   await cluster?.lose()
 })
 
-test('0.15: the Service in front of the clusters has its address, which routers find by ARP', async () => {
+test('0.15: the global load balancer Service gets its address, which the routers resolve by ARP', async () => {
   const hosts = await addHosts(clusterHosts(PLACE))
   node = hosts.at(-1)
   cluster = await FleetCluster.start(PLACE, { hosts, directory: scene.directory })
@@ -63,12 +63,13 @@ test('0.15: the Service in front of the clusters has its address, which routers 
   for (const { router } of scene.routers) await router.host.run(['ip', 'route', 'add', ADDRESS, 'dev', 'eth0'])
 })
 
-test('0.14: nginx refuses the health check of NGINX Plus; without it, it sends clients to cluster a', async () => {
+test('0.14: nginx rejects the NGINX Plus health_check directive, and without it proxies clients to cluster a', async () => {
   const directory = scratchDirectory('nginx')
   const file = join(directory, 'nginx.conf')
   const written = textAt(parse(guide('0.14-nginx-global-lb.yaml')), 'data', 'nginx.conf')
   const command = ['nginx', '-c', file, ...WITH_STREAMS]
-  // For the logs of nginx, and for files of faketime, whose names are process ids: other sandboxes have the same ones.
+  // Use private mounts for nginx's logs and for faketime's files, which are named by PID and would collide with other
+  // sandboxes.
   for (const path of ['/var/log/nginx', '/dev/shm']) await run(['mount', '-t', 'tmpfs', 'lab', path])
   writeFileSync(file, written)
   assert.ok(node)
@@ -80,7 +81,7 @@ test('0.14: nginx refuses the health check of NGINX Plus; without it, it sends c
   assert.deepEqual(await node.fetch('http://10.0.0.41:8080/health'), { ok: true, body: 'OK' })
 })
 
-/** Pods end and start as the Deployment says, which Kubernetes' own controllers would see to. */
+/** Removes and restores the endpoints as the Deployment is scaled, in place of the Kubernetes controllers. */
 async function followScaling(): Promise<void> {
   assert.ok(primary)
   const { client } = primary.world
@@ -93,7 +94,7 @@ async function followScaling(): Promise<void> {
   await client.apply(demoEndpoints(primary.cluster.plan))
 }
 
-test('0.23: the script takes cluster a away and restores it; each request is answered', async () => {
+test('0.23: every request gets a response while the failover script scales cluster a down and up again', async () => {
   const { world } = primary
   await world.kubectl('config', 'rename-context', 'lab', 'cluster-a')
   const script = join(import.meta.dirname, 'guides/0.23-failover.sh')
@@ -113,13 +114,13 @@ test('0.23: the script takes cluster a away and restores it; each request is ans
   assert.match(afterwards, /^[bc]*a+$/)
 })
 
-test('0.18: the script finds three healthy clusters, and one less when its last Pod is gone', async () => {
+test('0.18: the health check script finds three healthy clusters, and two after one loses its last Pod', async () => {
   const script = join(scratchDirectory('script'), 'health-check.sh')
   writeFileSync(
     script,
     textAt(parse(guide('0.18-health-check.yaml').split('---\n')[0] ?? ''), 'data', 'health-check.sh'),
   )
-  // It never ends by itself: here it does when it has asked all clusters, and would sleep.
+  // The script loops forever. Override `sleep` so that it exits after checking every cluster once.
   const round = ['ip', 'netns', 'exec', NODE.name, 'bash', '-c', 'sleep() { exit; }; . "$0"', script]
   const found = async () => (await primary.world.run(round)).stdout.trimEnd().split('\n').slice(1)
   const healthy = members.flatMap(({ letter, chosen }) => [

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The guide to several clusters as their routers and a client see it, with all three clusters at once. Titles begin with the
- * blocks' numbers. routers-fleet.ts brings this file together with others.
+ * Tests the third-party multi-cluster guide with all three clusters running, as seen by their routers and a client.
+ * Titles start with the block numbers. routers-fleet.ts imports this file.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -13,7 +13,7 @@ import { answererOf, inEach, members, PATIENCE_MS, pathsTo, routesAre, scene } f
 const [primary] = members
 assert.ok(primary)
 
-test('0.5, 0.6, 0.7, 0.8: each cluster has its own pool', async () => {
+test('0.5, 0.6, 0.7, 0.8: each of three running clusters has its own pool of 50 addresses', async () => {
   await inEach(async (member) => {
     await member.world.applied(poolOf(member))
     await member.world.available({ [`cluster-${member.letter}-pool`]: 50 })
@@ -53,7 +53,7 @@ test('0.16, 0.17: the application of each cluster has an address there, and the 
   for (const { letter, first } of members) assert.equal(await answererOf(`192.168.100.${first}`), letter)
 })
 
-test('0.16, 0.17: with addresses that they choose', async () => {
+test('0.16, 0.17: the client reaches the application of each cluster at the address that it requests', async () => {
   await inEach(async (member) => {
     const address = `192.168.100.${member.chosen}`
     await member.world.applied(demoOf(member, address))
@@ -64,7 +64,7 @@ test('0.16, 0.17: with addresses that they choose', async () => {
   for (const { letter, chosen } of members) assert.equal(await answererOf(`192.168.100.${chosen}`), letter)
 })
 
-test('0.25: each cluster tells its own address', async () => {
+test('0.25: kubectl shows the address of the Service in each cluster', async () => {
   const template =
     '{range .items[?(@.spec.type=="LoadBalancer")]}{.metadata.namespace}/{.metadata.name}: {.status.loadBalancer.ingress[0].ip}{"\\n"}{end}'
   await inEach(async ({ world, chosen }) => {

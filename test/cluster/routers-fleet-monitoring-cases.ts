@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A Prometheus for each of the three clusters, of which the first also has the metrics of the others. Titles begin with the
- * blocks' numbers. routers-fleet.ts brings this file together with others.
+ * Tests one Prometheus per cluster, of which the first federates the metrics of the other two. Titles start with the
+ * block numbers. routers-fleet.ts imports this file.
  */
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -17,7 +17,10 @@ import { textAt } from '../../src/lib/unchecked.ts'
 import { corrected, guide } from './guide-text.ts'
 import { type Member, members, PATIENCE_MS } from './routers-fleet-open.ts'
 
-/** The port that an annotation names replaces the one that was found. As written, the address is lost. */
+/**
+ * Corrects the relabeling rule that replaces the discovered port by the annotated one. As written, it drops the
+ * address.
+ */
 const WITH_PORT = [
   /source_labels: \[__meta_kubernetes_pod_annotation_prometheus_io_port\]([^]*?)regex: \(\.\+\)\n(.*)\$\{1\}:7472/,
   'source_labels: [__address__, __meta_kubernetes_pod_annotation_prometheus_io_port]$1regex: ([^:]+)(?::\\d+)?;(\\d+)\n$2$$1:$$2',
@@ -25,16 +28,19 @@ const WITH_PORT = [
 const [CONFIG = '', RULES = ''] = parseAllDocuments(corrected(guide('0.21-prometheus.yaml'), ...WITH_PORT)).map(
   (document, at) => textAt(document.toJS(), 'data', ['prometheus.yml', 'metallb-alerts.yml'][at] ?? ''),
 )
-/** On addresses of their own, in the order of the clusters. */
+/** Listen addresses of the Prometheus servers, in the order of the clusters. */
 const ADDRESSES = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
 let servers: readonly Prometheus[] = []
 after(async () => void (await Promise.all(servers.map(async (server) => await server.end()))))
 
-/** Has the guide's file, but reads more often. Only that of cluster a also reads from those of other clusters. */
+/**
+ * Starts Prometheus with the guide's configuration and a shorter interval. Only the one for cluster a federates the
+ * others.
+ */
 async function start({ letter, cluster: { plan } }: Member, address = ''): Promise<Prometheus> {
   const config = parse(CONFIG)
   const [{ kubernetes_sd_configs: _, ...own }, ...others] = config.scrape_configs
-  // Debian's Prometheus cannot ask Kubernetes. That finds a target for each port of a Pod.
+  // Debian's Prometheus has no Kubernetes service discovery, so imitate it with one target for each port of a Pod.
   const found = [plan, ...plan.nodes].map((machine) => ({
     targets: [`${machine.address}:7472`, `${machine.address}:9443`],
     labels: {
@@ -48,7 +54,9 @@ async function start({ letter, cluster: { plan } }: Member, address = ''): Promi
   return await startPrometheus({ directory, address, port: 9090, config: { ...config, global, scrape_configs: jobs } })
 }
 
-/** Resolves when the Prometheus of cluster a has as many series for a query; to their labels `cluster`, each once. */
+/**
+ * Waits until the Prometheus of cluster a returns `count` series for a query. Returns their distinct `cluster` labels.
+ */
 async function clustersIn(expr: string, count: number): Promise<string[]> {
   let found = 0
   const probe = async () => {
@@ -60,10 +68,10 @@ async function clustersIn(expr: string, count: number): Promise<string[]> {
   return [...new Set(clusters)].toSorted()
 }
 
-/** Federation adds the label, and the metrics of its own cluster come without. */
+/** Federation adds the `cluster` label, so the metrics of the local cluster have none. */
 const ALL = ['cluster-b', 'cluster-c', 'none']
 
-test('0.21: the Prometheus of one cluster has the metrics of all three', async () => {
+test('0.21: the Prometheus of one cluster federates the metrics of all three', async () => {
   const hosts = join(scratchDirectory('names'), 'hosts')
   const names = members.map(({ letter }, at) => `${ADDRESSES[at]} prometheus-cluster-${letter}.monitoring.svc\n`)
   writeFileSync(hosts, names.join(''))
@@ -76,7 +84,7 @@ test('0.21: the Prometheus of one cluster has the metrics of all three', async (
   assert.deepEqual(await clustersIn('up{job="metallb"} == 1', 9), ALL)
 })
 
-test('0.22: the dashboard shows all three clusters', async () => {
+test('0.22: the multi-cluster dashboard shows all three clusters', async () => {
   const { panels } = readDashboard(textAt(parse(guide('0.22-grafana.yaml')), 'data', 'metallb-multicluster.json'))
   const queries = new Map(panels.map(({ title, targets: [target] }) => [title, target?.expr ?? '']))
   const value = async (title: string) => (await servers[0]?.query(queries.get(title) ?? ''))?.[0]?.values[0]?.[1]
@@ -86,13 +94,13 @@ test('0.22: the dashboard shows all three clusters', async () => {
   assert.deepEqual(await clustersIn(queries.get('IP Pool Usage by Cluster') ?? '', 3), ALL)
 })
 
-/** Of the alerts that fire, or wait for the time that the guide gives them, each once. */
+/** Returns the distinct summaries of the firing and pending alerts. */
 async function summaries(): Promise<string> {
   const alerts = (await servers[0]?.alerts()) ?? []
   return [...new Set(alerts.map(({ annotations }) => annotations['summary']))].join()
 }
 
-test('0.21: the alert for a cluster that is lost names it', async () => {
+test('0.21: the alert for a lost cluster names that cluster', async () => {
   const [, , lost] = members
   await lost?.cluster.lose()
   const expected = 'MetalLB is down on cluster cluster-c'

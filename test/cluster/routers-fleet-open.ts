@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The one scene of this process, for all files of cases that routers-fleet.ts brings together: the guide's three clusters. */
+/** Creates the guide's three clusters, which are shared by all case files that routers-fleet.ts imports. */
 import assert from 'node:assert/strict'
 import { after } from 'node:test'
 import { inParallel } from '../../lab/cluster/apply.ts'
@@ -13,10 +13,11 @@ import { GuideWorld } from './guide-world.ts'
 
 export const PATIENCE_MS = 30_000
 const directory = sandboxDirectory()
-assert.ok(directory, 'this file is run by routers-fleet.long.test.ts, in a sandbox')
+assert.ok(directory, 'this file must be run in a sandbox by routers-fleet.long.test.ts')
 await settleIn()
-process.channel?.unref() // the launcher may wait for us, not we for it
-process.env['TMPDIR'] = directory // process ids, which name directories there, are the sandbox's own
+process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
+// Temporary directories are named by PID, and PIDs are unique only within the sandbox.
+process.env['TMPDIR'] = directory
 export const scene = await buildFleet(directory, 'frr')
 after(async () => await endFleet(scene))
 
@@ -32,7 +33,7 @@ export async function inEach(work: (member: Member) => Promise<void>): Promise<v
   await inParallel(members, members.length, work)
 }
 
-/** What each router has, as `PREFIX NODE [AS PATH] COMMUNITIES`. */
+/** Waits until every router has exactly these routes, each given as `PREFIX NODE [AS PATH] COMMUNITIES`. */
 export async function routesAre(expected: readonly string[]): Promise<void> {
   const wanted = expected.toSorted().join('\n')
   for (const { name, router } of scene.routers) {
@@ -45,7 +46,7 @@ export async function routesAre(expected: readonly string[]): Promise<void> {
       seen = lines.toSorted().join('\n')
       return seen === wanted ? true : undefined
     }
-    await until(probe, () => `${name} has\n${seen}\nand not\n${wanted}`, PATIENCE_MS)
+    await until(probe, () => `${name} has the routes\n${seen}\nexpected\n${wanted}`, PATIENCE_MS)
   }
 }
 
@@ -54,19 +55,19 @@ export const pathsTo = (addressOf: (member: Member) => string): string[] =>
     member.cluster.plan.nodes.map(({ name }) => `${addressOf(member)}/32 ${name} [${member.asn}] ${member.asn}:100`),
   )
 
-/** The cluster that answers the client at an address. */
+/** Requests an address from the client until it responds, and returns the name of the responding cluster. */
 export async function answererOf(address: string): Promise<string> {
   const body = await until(
     async () => {
       const answer = await scene.client.fetch(`http://${address}/`)
       return answer.ok ? answer.body : undefined
     },
-    () => `nobody answers at ${address}`,
+    () => `no response from ${address}`,
   )
   return answererIn(body)
 }
 
-/** The cluster whose application has answered this. */
+/** Returns the name of the cluster whose application produced this response body. */
 export function answererIn(body: string): string {
   const node = String(fieldAt(JSON.parse(body), 'node'))
   return members.find(({ cluster }) => cluster.plan.nodes.some(({ name }) => name === node))?.letter ?? node

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * One address of three clusters at once, with fleet controllers, routers and a client: all of them serve, something is wrong
- * with each of them, and links are cut while there is a witness. The tests are one story, which
- * routers-fleet-shared.long.test.ts runs.
+ * Tests one anycast address in three clusters with fleet controllers, routers and a client: all clusters active, a
+ * different problem in each, and links cut while a witness exists. The tests run in order;
+ * routers-fleet-shared.long.test.ts runs this file.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -30,9 +30,9 @@ const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 const GUIDE = readFileSync(join(import.meta.dirname, '../../docs/guides/several-clusters.md'), 'utf8')
 const PAGE = `http://${ADDRESS}/`
 const EVERY_MS = 20
-/** Several decisions of each fleet controller. */
+/** Long enough for several evaluations by each fleet controller. */
 const CALM_MS = 3000
-/** Gives a program of ours a clock that is an hour ahead. */
+/** Command prefix that runs a component with its clock an hour ahead. */
 const AN_HOUR_AHEAD = [
   'env',
   'NODE_OPTIONS=--import="data:text/javascript,const now = Date.now; Date.now = () => now() + 3_600_000"',
@@ -42,7 +42,7 @@ async function applyTo(cluster: FleetCluster, objects: readonly Manifest[]): Pro
   await cluster.kubectl(['apply', '-f', '-'], JSON.stringify({ apiVersion: 'v1', kind: 'List', items: objects }))
 }
 
-/** Without BFD: on a busy machine it may end a session, and no route may move here for that reason. */
+/** Applies the demo application without BFD, which could drop a session and move routes on a busy machine. */
 async function applyApplication(cluster: FleetCluster): Promise<void> {
   const objects = demoObjects(cluster.plan).map(({ spec, ...object }) => {
     const { bfdProfile: _, ...rest } = Object(spec)
@@ -51,14 +51,14 @@ async function applyApplication(cluster: FleetCluster): Promise<void> {
   await applyTo(cluster, objects)
 }
 
-/** The same GlobalService in all clusters, with these fields. */
+/** Applies the same GlobalService with these spec fields to all clusters. */
 async function share(spec: object): Promise<void> {
   const { spec: common, ...object } = globalService([])
   const { address, healthCheck } = Object(common)
   await inEach(async ({ cluster }) => await applyTo(cluster, [{ ...object, spec: { address, healthCheck, ...spec } }]))
 }
 
-/** Waits until `kubectl get globalservices` says who serves, and why, in each of these clusters. */
+/** Waits until `kubectl get globalservices` shows this message in each of the clusters. */
 async function says(why: string, observers: readonly FleetCluster[] = clusters): Promise<void> {
   for (const cluster of observers) {
     let seen = ''
@@ -66,21 +66,28 @@ async function says(why: string, observers: readonly FleetCluster[] = clusters):
       seen = await cluster.kubectl(['get', 'globalservices'])
       return seen.replaceAll(/ +/g, ' ').includes(` ${why} `) ? true : undefined
     }
-    await until(probe, () => `cluster ${cluster.name} does not say "${why}":\n${seen}`, PATIENCE_MS)
+    await until(probe, () => `cluster ${cluster.name} does not report "${why}":\n${seen}`, PATIENCE_MS)
   }
 }
 
-/** The cluster that answers the client. Its patience is for a busy machine: a request is lost if nobody ever answers. */
+/**
+ * Sends a request and returns the responding cluster. The timeout allows for a busy machine, so only an unanswered
+ * request is lost.
+ */
 async function answerer(): Promise<string> {
   for (let attempt = 1; ; attempt++) {
     const answer = await client.fetch(PAGE, PATIENCE_MS)
     if (answer.ok) return textAt(JSON.parse(answer.body), 'node').slice(0, 1)
-    // Routers with fewer equal paths, or more, move open connections to other nodes, which do not know them.
+    // Allow one reset, because a change in the number of ECMP paths moves open connections to nodes that do not know
+    // them.
     assert.ok(attempt === 1 && answer.interruption === 'reset', answer.reason)
   }
 }
 
-/** Requests one page after the other until the work is done and each of these clusters has answered; returns who did meanwhile. */
+/**
+ * Sends requests continuously while `work` runs, then waits until each of `servers` has responded. Returns the clusters
+ * that responded during `work`.
+ */
 async function visited(servers: readonly FleetCluster[], work: () => Promise<void>): Promise<ReadonlySet<string>> {
   const answered = new Set<string>()
   const over = new AbortController()
@@ -100,7 +107,7 @@ async function visited(servers: readonly FleetCluster[], work: () => Promise<voi
 
 type Sight = Readonly<Record<'health' | 'code' | 'message', unknown>>
 
-/** Waits until this holds for what a cluster says of another one, and for its whole status. */
+/** Waits until the predicate holds for the observer's view of another member, and for the observer's whole status. */
 async function sees(
   [observer, member]: readonly [FleetCluster, FleetCluster],
   holds: (sight: Sight, status: unknown) => boolean,
@@ -113,15 +120,18 @@ async function sees(
     const [health, code, message] = ['health', 'code', 'message'].map((field) => fieldAt(found, field))
     return holds({ health, code, message }, status) ? true : undefined
   }
-  await until(probe, () => `cluster ${observer.name} sees ${JSON.stringify(status)}`, PATIENCE_MS)
+  await until(probe, () => `cluster ${observer.name} reports ${JSON.stringify(status)}`, PATIENCE_MS)
 }
 
-/** Nothing comes back from the other cluster, as one says that is connected or is not. */
+/** Returns a predicate for a member of unknown health, as reported by an observer that is, or is not, connected. */
 const isUnseen = (isConnected: boolean) => (sight: Sight, status: unknown) => {
   return sight.health === 'Unknown' && fieldAt(status, 'connected') === isConnected
 }
 
-/** Fleet controllers with a witness in all clusters, which read each other, and an application behind the common address. */
+/**
+ * Starts fleet controllers with a witness in all clusters, joins them, and deploys an application behind the shared
+ * address.
+ */
 const setUp = async () => {
   for (const { router, plan } of routers) {
     await router.command(`configure terminal\nrouter bgp ${plan.asn}\nbgp bestpath as-path multipath-relax`)
@@ -136,7 +146,7 @@ const setUp = async () => {
   await inEach(async ({ cluster }) => void (await cluster.kubectl(['apply', '-f', '-'], secrets.join('---\n'))))
 }
 
-test('with the policy all, routers spread clients over all clusters, and leave out one that fails its health check', async () => {
+test('with the policy all, routers spread clients over all clusters except one that fails its health check', async () => {
   await setUp()
   await share({})
   await says('a, b and c serve')
@@ -151,7 +161,7 @@ test('with the policy all, routers spread clients over all clusters, and leave o
   })
 })
 
-test('a clock that is an hour off, a missing Service and a missing pool are named, while everything else goes on', async () => {
+test('the fleet reports clock skew, a missing Service and a missing pool while traffic continues', async () => {
   await visited([a], async () => {
     await b.kubectl(['delete', 'service', 'demo-app'])
     await c.kubectl(['delete', 'ipaddresspool', 'all-clusters', '-n', 'metallb-system'])
@@ -168,11 +178,12 @@ test('a clock that is an hour off, a missing Service and a missing pool are name
   await says('a, b and c serve')
 })
 
-test('two clusters with a witness: a cut link between them moves no traffic', async () => {
+test('a cut link between two clusters with a witness moves no traffic', async () => {
   await share({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover', failback: 'manual' })
   await says('a serves; b stands by', [a, b])
   await routersUse(scene, [a])
-  await sees([a, b], (_, status) => fieldAt(status, 'rank') === 1) // with a failback, one cluster has to take it
+  // With a failback policy, one cluster must first claim the top rank.
+  await sees([a, b], (_, status) => fieldAt(status, 'rank') === 1)
   await sleep(CALM_MS)
   const answered = await visited([a], async () => {
     await cutLink(a, b)
@@ -185,7 +196,7 @@ test('two clusters with a witness: a cut link between them moves no traffic', as
   await says('a serves; b stands by', [a, b])
 })
 
-test('a cluster that reaches neither the other one nor the witness is isolated, and takes no traffic', async () => {
+test('a cluster that reaches neither its peer nor the witness is isolated and takes no traffic', async () => {
   await a.kubectl(['metallb', 'fleet', 'drain', 'a'])
   await a.kubectl(['metallb', 'fleet', 'undrain', 'a'])
   await says('b serves; a can serve again and waits for its failback', [a, b])
@@ -201,7 +212,7 @@ test('a cluster that reaches neither the other one nor the witness is isolated, 
   await says('b serves; a can serve again and waits for its failback', [a, b])
 })
 
-/** What Kubernetes' own controllers and the kubelets do: the Pods follow the number in the Deployment. */
+/** Updates the endpoints as the Deployment is scaled, in place of the Kubernetes controllers and kubelets. */
 async function followReplicas(cluster: FleetCluster, replicas: readonly number[]): Promise<void> {
   const place = { path: '/apis/apps/v1/namespaces/default/deployments', name: 'demo-app' }
   for (const count of replicas) {
@@ -212,7 +223,7 @@ async function followReplicas(cluster: FleetCluster, replicas: readonly number[]
   }
 }
 
-/** What the guide says that the command prints. */
+/** The output that the guide shows for the command. */
 const [, PRINTED = ''] = /^\$ kubectl metallb fleet failover-test .*\n([^]*?)```/m.exec(GUIDE) ?? []
 
 function withoutFigures(text: string): string {
@@ -220,7 +231,7 @@ function withoutFigures(text: string): string {
   return named.replaceAll(/\d+ requests, .*|after \d+ s/g, '')
 }
 
-test('`fleet failover-test` takes a cluster away, measures at the client, and restores it', async () => {
+test('fleet failover-test scales one cluster down, measures the failover at the client, and restores the cluster', async () => {
   await share({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover' })
   await says('a serves; b stands by', [a, b])
   await routersUse(scene, [a])
@@ -231,7 +242,8 @@ test('`fleet failover-test` takes a cluster away, measures at the client, and re
   await applyTo(a, [{ apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec }])
   const [{ status, stdout, stderr }] = await Promise.all([
     primary.world.run(['ip', 'netns', 'exec', client.name, PLUGIN, 'fleet', 'failover-test', 'demo-app']),
-    followReplicas(a, [0, 2]).catch(() => {}), // the command says why it has not scaled
+    // If the command does not scale the Deployment, its own output gives the reason.
+    followReplicas(a, [0, 2]).catch(() => {}),
   ])
   assert.equal(status, 0, stdout + stderr)
   assert.equal(withoutFigures(stdout), withoutFigures(PRINTED))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The guide to several clusters, from its pools to the loss of a cluster, in this order. routers-fleet.long.test.ts runs this file. */
+/**
+ * Runs the case files of the multi-cluster guide in order, from its pools to the loss of a cluster.
+ * routers-fleet.long.test.ts runs this file.
+ */
 import './routers-fleet-cases.ts'
 import './routers-fleet-balancer-cases.ts'
 import './routers-fleet-monitoring-cases.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * kubectl where there are no kubelets: `logs` and `exec` of the guides are answered here, for Pods that are processes, as
- * kubelets would; all else is kubectl's own.
+ * Wraps kubectl for a cluster without kubelets. The wrapper emulates `logs` and `exec` for Pods that are local
+ * processes, and passes all other commands to the real kubectl.
  */
 import { chmodSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
@@ -10,7 +10,10 @@ import { scratchDirectory } from '../../lab/cluster/scratch.ts'
 import type { Outcome } from './guide-world.ts'
 import { type HostName, NODES, type NodeName, type RoutersScene } from './routers-scene.ts'
 
-/** Runs a script as a user on a host does, with the logs as they are now; `exec` in a speaker's Pod is on `speaker`. */
+/**
+ * Runs a script on a host as a user would, with a snapshot of the current logs. `exec` in a speaker Pod runs on the
+ * node `speaker`.
+ */
 export async function runScript(
   scene: RoutersScene,
   { host, text, speaker = 'node-1' }: { host: HostName; text: string; speaker?: NodeName },
@@ -33,7 +36,7 @@ function writeLog(file: string, { lines }: ClusterProgram): void {
 
 type InPods = Readonly<{ speaker: readonly string[]; controller: readonly string[] }>
 
-/** Of each Pod that a selector names the last ten lines, unless another number is given. */
+/** Returns the wrapper script. Its `logs` prints the last ten lines of each selected Pod unless --tail is given. */
 function standIn(directory: string, kubectl: string, { speaker, controller }: InPods): string {
   return `#!/bin/bash
 case " $* " in *controller*) which=controller ;; *) which=speaker ;; esac

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The guide to several routers: a router for each node, restarts and BFD; and the same in the guides to high availability and to the basics. */
+/**
+ * Tests per-node peers, graceful restart and BFD from the multi-router guide with real routers, and the BGP parts of
+ * the high-availability and introductory guides.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
@@ -24,9 +27,9 @@ import * as worlds from './routers-worlds.ts'
 
 const { world } = scene
 const { CLUSTER, LAN, SERVICE_ROUTE, SYSTEM } = worlds
-/** Of a router; 900 ms until it takes a node for lost. */
+/** BFD settings of a router, which give a detection time of 900 ms. */
 const BFD = { intervalMs: 300, multiplier: 3 }
-/** That, and what it takes a busy machine to ask the router and to read the log. */
+/** The BFD detection time plus the time that a busy machine needs to query the router and read the log. */
 const NOTICED_MS = 3000
 const DEFAULT_PROFILE = `apiVersion: metallb.io/v1beta1
 kind: BFDProfile
@@ -36,7 +39,7 @@ const pathOf = (node: NodeName) => `${SERVICE_ROUTE} ${node} [64500] 64500:100`
 const isFresh = async () => (await scene.router('router-1').routes()).every(({ stale }) => !stale)
 const label = async (node: NodeName, text: string) => await kubectl(scene, 'label', 'node', node, '--overwrite', text)
 
-test('2.9: each router has a session with its own node, and the sessions move with the labels of nodes', async () => {
+test('2.9: each router has a session with its own node, and sessions follow changes of the node labels', async () => {
   await scene.move(LAN)
   for (const name of ['router-1', 'router-2', 'router-3'] as const) await scene.startRouter(name, CLUSTER)
   await worlds.serve(guide('2.9-node-peers.yaml'))
@@ -56,10 +59,10 @@ test('2.9: each router has a session with its own node, and the sessions move wi
   await sessionsAre(scene, { 'router-1': ['node-1'], 'router-2': ['node-2'], 'router-3': ['node-3'] })
 })
 
-test('2.12: a speaker is killed and started again, and the router keeps its route all the time', async () => {
+test("2.12: with graceful restart, the router keeps a speaker's route while the speaker is killed and restarted", async () => {
   await scene.stopRouter('router-2')
   await scene.stopRouter('router-3')
-  // When BFD ends, FRR drops the routes at once. So it has to last for as long as a speaker may take to start.
+  // FRR drops the routes as soon as BFD goes down, so the detection time must exceed the speaker's startup time.
   await scene.startRouter('router-1', { ...CLUSTER, bfd: { intervalMs: 2000, multiplier: 5 } })
   await worlds.serve(`${guide('2.12-graceful.yaml')}---\n${DEFAULT_PROFILE}`)
   await sessionsAre(scene, { 'router-1': NODES })
@@ -72,24 +75,27 @@ test('2.12: a speaker is killed and started again, and the router keeps its rout
   await scene.speaker('node-1').kill()
   const starting = scene.startSpeaker('node-1')
   const isBack = async () => {
-    assert.deepEqual(await routesOf(scene, 'router-1'), paths, 'none is missing at any time')
+    assert.deepEqual(await routesOf(scene, 'router-1'), paths, 'no route is missing at any time')
     const now = await sessionId(scene, 'router-1', 'node-1')
     return now !== '' && now !== session
   }
-  await becomes('the next speaker has a session', isBack)
+  await becomes('the new speaker has a session', isBack)
   await starting
-  await becomes('its routes are fresh', isFresh)
+  await becomes('its routes are no longer stale', isFresh)
   assert.deepEqual(await routesOf(scene, 'router-1'), paths)
 })
 
-/** Waits for a line of a speaker's log after this moment that tells of a session lost by BFD. */
+/** Waits until the speaker logs, from line index `from` on, that BFD took a BGP session down. */
 async function saysLost(speaker: ClusterProgram, from: number): Promise<void> {
   const lost = () => speaker.lines.slice(from).find(({ event }) => event === 'sessionDown')
-  const line = await speaker.happened(lost, { what: 'the session is not said to be down' })
+  const line = await speaker.happened(lost, { what: 'the speaker did not log that the session is down' })
   assert.match(line.msg, /^session down: .*BFD/)
 }
 
-/** Cuts node-1 and router-1 off from each other: both sides notice it by BFD, and the route is gone. */
+/**
+ * Cuts the link between node-1 and router-1, checks that both detect it by BFD and that the route is gone, and restores
+ * the link.
+ */
 async function cutsFirst(kept: readonly string[]): Promise<void> {
   const speaker = scene.speaker('node-1')
   const from = speaker.lines.length
@@ -103,7 +109,7 @@ async function cutsFirst(kept: readonly string[]): Promise<void> {
   await join()
 }
 
-test('2.13: BFD is up, and when a link is cut the route is gone and both sides say why', async () => {
+test('2.13: BFD comes up, and a cut link removes the route and is reported by both sides', async () => {
   await scene.startRouter('router-1', { ...CLUSTER, bfd: BFD })
   await worlds.serve(guide('2.13-bfd.yaml'))
   await sessionsAre(scene, { 'router-1': NODES })
@@ -122,16 +128,16 @@ const SPEAKER = 'metallb.universe.tf/speaker'
 const AVAILABLE = '10.0.100.1/32'
 const available = (nodes: readonly NodeName[]) => nodes.map((node) => `${AVAILABLE} ${node} [64512] 64512:100`)
 
-test('1.4, 1.7, 1.8: labelled nodes alone have sessions, with a password for each router', async () => {
+test('1.4, 1.7, 1.8: only labelled nodes have BGP sessions, with a separate password for each router', async () => {
   await world.clear()
-  // What the guide's speaker may do.
+  // Restart one speaker with only the capability that the guide grants.
   await scene.speaker('node-3').kill()
   await scene.startSpeaker('node-3', { capability: 'net_raw' })
   const told = { asn: 64_501, remoteAs: 64_512, bfd: BFD }
   await scene.startRouter('router-1', { ...told, password: 'bgp-secret-1' })
   await scene.startRouter('router-2', { ...told, password: 'another' })
   await world.applied(guide('1.7-bgp.yaml'))
-  assert.equal(await worlds.addPlain('plain'), '10.0.100.1', '.0 is one to avoid')
+  assert.equal(await worlds.addPlain('plain'), '10.0.100.1', '.0 is skipped')
   for (const node of ['node-1', 'node-2'] as const) await label(node, `${SPEAKER}=true`)
   await sessionsAre(scene, { 'router-1': ['node-1', 'node-2'], 'router-2': [] })
   await routesAre(scene, { 'router-1': available(['node-1', 'node-2']), 'router-2': [] })
@@ -142,7 +148,7 @@ test('1.4, 1.7, 1.8: labelled nodes alone have sessions, with a password for eac
   await routesAre(scene, { 'router-1': available(NODES), 'router-2': available(NODES) })
 })
 
-test('1.15: metrics of each session and of its BFD, and lines of the log', async () => {
+test('1.15: the speaker exports metrics for each BGP and BFD session and logs the sessions', async () => {
   await bfdIsUp(scene, 'router-1', NODES)
   await bfdIsUp(scene, 'router-2', NODES)
   const bgp = { '192.168.1.1:179': 1, '192.168.1.2:179': 1 }
@@ -153,7 +159,7 @@ test('1.15: metrics of each session and of its BFD, and lines of the log', async
   assert.ok(said.some((line) => /BGP|peer|session/.test(line)))
 })
 
-test('1.7, 1.22: a cut link: the route of that node is gone at that router alone, and the log has the words', async () => {
+test("1.7, 1.22: a cut link removes that node's route from that router only, and the health check script finds the log lines", async () => {
   await cutsFirst(available(['node-2', 'node-3']))
   await routesAre(scene, { 'router-2': available(NODES) })
   await sessionsAre(scene, { 'router-1': NODES })
@@ -164,7 +170,7 @@ test('1.7, 1.22: a cut link: the route of that node is gone at that router alone
   await kubectl(scene, 'delete', 'service', 'plain')
 })
 
-test('3.9: host names are no peers, and the router hears nothing; with the name of the peer it does', async () => {
+test("3.9: the router receives no route while spec.peers has hostnames, and receives it with the BGPPeer's name", async () => {
   await world.clear()
   await scene.stopRouter('router-2')
   await scene.move({ 'node-1': LAN['node-1'], 'router-1': LAN['router-1'] })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The one scene of this process, for all files of cases that routers-cases.ts brings together. */
+/** Creates the RoutersFixture that is shared by all case files that routers-cases.ts imports. */
 import { after } from 'node:test'
 import { RoutersScene } from './routers-scene.ts'
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A tool that applies first and prunes later splits a pool and renames a BGPPeer, while FRR has sessions with BFD. */
+/**
+ * Simulates a GitOps tool that applies first and prunes later, splitting a pool and renaming a BGPPeer while FRR has
+ * sessions with BFD.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fieldAt } from '../../lab/cluster/field.ts'
@@ -27,7 +30,7 @@ const advertisement = (peer: string, ...pools: readonly string[]) =>
 const pathsTo = (...addresses: readonly string[]) =>
   addresses.flatMap((address) => NODES.map((node) => `${address}/32 ${node} [64500]`))
 
-/** When each session began, and how many UPDATEs the router has received in it. */
+/** Returns the start time of each session and the number of UPDATEs that the router has received in it. */
 async function sessions(): Promise<readonly string[]> {
   const seen = await Promise.all(NODES.map((node) => scene.router('router-1').session(scene.addressOf(node))))
   return seen.map(({ upSince, updates }) => `${upSince} ${updates}`)
@@ -43,17 +46,17 @@ async function isInPool(service: string, name: string): Promise<void> {
   )
 }
 
-/** Resolves when each speaker has one session, under this name, and it is up. */
+/** Waits until each speaker has exactly one established session, under this BGPPeer name. */
 async function sessionsAreOf(peer: string): Promise<void> {
   const isUp = (state: unknown) =>
     fieldAt(state, 'status', 'bgpPeer') === peer && fieldAt(state, 'status', 'bgpStatus') === 'Established'
   await observedAll(world.client, `${OURS}/bgpsessionstates`, {
     holds: (all) => all.size === NODES.length && all.values().every(isUp),
-    what: `all sessions are those of ${peer}`,
+    what: `all sessions belong to ${peer}`,
   })
 }
 
-test('apply, then prune: a pool is split and a BGPPeer renamed, and the router notices nothing', async () => {
+test('splitting a pool and renaming a BGPPeer with metallb.io/replaces causes no session reset and no UPDATE', async () => {
   await world.clear()
   await scene.move(worlds.LAN)
   await scene.startRouter('router-1', { ...worlds.CLUSTER, bfd: { intervalMs: 1000, multiplier: 5 } })
@@ -82,7 +85,7 @@ test('apply, then prune: a pool is split and a BGPPeer renamed, and the router n
   )
   await kubectl(scene, 'delete', ...SYSTEM, 'ipaddresspool/lan', 'bgppeer/tor')
   await world.available({ 'lan-gateway': 0, 'lan-rest': 125 })
-  assert.deepEqual(await sessions(), before, 'the same sessions, and no UPDATE')
+  assert.deepEqual(await sessions(), before, 'the sessions are unchanged and no UPDATE was sent')
 
   assert.equal(await worlds.addPlain('later'), '192.0.2.130')
   await routesAre(scene, { 'router-1': pathsTo('192.0.2.129', '192.0.2.130') })

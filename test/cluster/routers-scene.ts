@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The link of a guide about BGP: three nodes, three routers and a client in network namespaces, and an API server beside
- * them. Routers are FRR and BIRD; a node is the address of a machine and its speaker, with the rights of its Pod. The
- * cluster is one, and its worlds come one after the other, each with the addresses that its guide names.
+ * Provides the network for the BGP guide tests: three nodes, three routers (FRR and BIRD) and a client in network
+ * namespaces on one link, plus an API server. Each node runs a speaker with the permissions of its Pod. The guides run
+ * one after the other in the same cluster, each with its own host addresses.
  */
 import assert from 'node:assert/strict'
 import { chmodSync, existsSync, mkdirSync } from 'node:fs'
@@ -26,22 +26,22 @@ export type NodeName = (typeof NODES)[number]
 export type RouterName = (typeof ROUTERS)[number]
 export type HostName = NodeName | RouterName | 'client'
 const HOSTS: readonly HostName[] = [...NODES, ...ROUTERS, 'client']
-/** Of each host in this world, with the length of the link's prefix. */
+/** Address of each host for one guide, in CIDR notation. */
 export type Addresses = Readonly<Partial<Record<HostName, string>>>
-/** What a router is told of the cluster. */
+/** BGP settings of a test router for its sessions with the cluster's nodes. */
 export type Told = Readonly<
   {
     asn: number
-    /** Those that it has a session with; all by default. */
+    /** Nodes that the router peers with. Defaults to all. */
     nodes?: readonly NodeName[]
   } & Pick<NeighborPlan, 'remoteAs' | 'password' | 'bfd' | 'holdS'>
 >
 
 type SpeakerOptions = Readonly<{ capability?: string; variables?: Readonly<Record<string, string>> }>
 
-/** Where routers keep their files, some as users of theirs: in the sandbox's own /run. */
+/** Directory for the routers' files, in the sandbox's private /run. Some routers write there as their own users. */
 const FILES = '/run/routers'
-/** Debian's package of each program. */
+/** The Debian package that provides each required binary. */
 const TOOLS = { vtysh: 'frr', bird: 'bird2', arping: 'arping', nc: 'netcat-openbsd', curl: 'curl' }
 
 export class RoutersScene {
@@ -69,18 +69,21 @@ export class RoutersScene {
     ])
   }
 
-  /** All but routers and speakers, in the sandbox that this process is in. `options` are those of the controller. */
+  /**
+   * Starts everything except routers and speakers, in the sandbox of this process. `options` apply to the controller.
+   */
   static async open(options: StartOptions = {}): Promise<RoutersScene> {
     const directory = sandboxDirectory()
-    assert.ok(directory, 'this file is run by routers.long.test.ts, in a sandbox')
+    assert.ok(directory, 'this file must be run in a sandbox by routers.long.test.ts')
     for (const [tool, name] of Object.entries(TOOLS)) {
       const isInstalled = SEARCH_PATH.split(':').some((folder) => existsSync(join(folder, tool)))
       assert.ok(isInstalled, `these tests need ${tool}: apt-get install ${name}`)
     }
     await settleIn()
-    process.channel?.unref() // the launcher may wait for us, not we for it
-    process.env['TMPDIR'] = directory // process ids, which name directories there, are the sandbox's own
-    // FRR keeps what a crash would need there, wherever its other files are.
+    process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
+    // Temporary directories are named by PID, and PIDs are unique only within the sandbox.
+    process.env['TMPDIR'] = directory
+    // FRR writes its crash data to /var/tmp regardless of where its other files are.
     await run(['mount', '-t', 'tmpfs', 'lab', '/var/tmp'])
     const hosts = await buildNetwork(HOSTS.map(hostPlan))
     ip('address', 'add', `${ADDRESS}/24`, 'dev', 'switch')
@@ -107,7 +110,7 @@ export class RoutersScene {
     return router
   }
 
-  /** In this world. */
+  /** Returns the currently assigned address of a host, or '' if it has none. */
   addressOf(name: HostName): string {
     return this.#addresses[name]?.split('/')[0] ?? ''
   }
@@ -116,7 +119,7 @@ export class RoutersScene {
     return NODES.find((name) => this.addressOf(name) === address)
   }
 
-  /** Gives all hosts the addresses of another world, which are those of the Nodes, too. */
+  /** Replaces the addresses of all hosts, and updates the Node objects to match. */
   async move(addresses: Addresses): Promise<void> {
     for (const name of HOSTS) {
       const [before, after] = [this.#addresses[name], addresses[name]]
@@ -139,7 +142,7 @@ export class RoutersScene {
     }
   }
 
-  /** Starts a router, or starts it anew. */
+  /** Starts or restarts a router. */
   async startRouter(name: RouterName, { asn, nodes = NODES, ...told }: Told): Promise<void> {
     const router = this.router(name)
     await router.stop('SIGKILL')
@@ -156,9 +159,9 @@ export class RoutersScene {
   }
 
   /**
-   * Starts a node's speaker as its DaemonSet would; it has said that it is ready. Its run directory outlives it.
-   * `capability`: the only one that it has, as in a Pod that drops all others. `variables`: those of its environment
-   * that make it a member of a ring.
+   * Starts a node's speaker as its DaemonSet would, and resolves when it is ready. Its run directory survives restarts.
+   * `capability` is the only Linux capability that it keeps, as in a Pod that drops all others. `variables` are the
+   * environment variables with which it joins a memberlist.
    */
   async startSpeaker(node: NodeName, { capability, variables }: SpeakerOptions = {}): Promise<ClusterProgram> {
     const own = ['--kubeconfig', this.world.server.kubeconfigFor('speaker'), '--run-dir', runDirectoryOf(node)]
@@ -174,24 +177,24 @@ export class RoutersScene {
 
   speaker(node: NodeName): ClusterProgram {
     const speaker = this.#speakers.get(node)
-    assert.ok(speaker, `there was no speaker on ${node}`)
+    assert.ok(speaker, `no speaker was started on ${node}`)
     return speaker
   }
 
-  /** A command of the image in the Pod of a node's speaker, or in that of the controller. */
+  /** Runs a command of the image as if in the Pod of a node's speaker or of the controller. */
   async inPod(pod: NodeName | 'controller', ...command: readonly string[]): Promise<Outcome> {
     const [program = '', ...args] = command
     return await this.world.run([...this.podCommand(pod, program), ...args])
   }
 
-  /** What starts a program there. */
+  /** Returns the command line that starts a binary as if in the given Pod. */
   podCommand(pod: NodeName | 'controller', program: string): readonly string[] {
     const directory = pod === 'controller' ? this.controllerDirectory : runDirectoryOf(pod)
     const tool = program === 'vtysh' ? [LAUNCHER, 'vtysh', '--run-dir', directory] : [program]
     return pod === 'controller' ? tool : ['ip', 'netns', 'exec', pod, ...tool]
   }
 
-  /** What a speaker tells of its peers. */
+  /** Returns the BGP peers that a node's speaker reports. */
   async peersOf(node: NodeName): Promise<readonly PeerSeen[]> {
     const asking = [LAUNCHER, 'peers', '-o', 'json', '--run-dir', runDirectoryOf(node)]
     const { status, stdout, stderr } = await this.world.run(asking)
@@ -199,7 +202,10 @@ export class RoutersScene {
     return JSON.parse(stdout).peers
   }
 
-  /** Why a node announces a Service of the default namespace to no router; null: it does, or does not know it. */
+  /**
+   * Returns why a node does not announce a Service of the default namespace over BGP, or null if it does or does not
+   * know the Service.
+   */
   async whySilent(node: NodeName, service: string): Promise<string | null> {
     const plan = await askLocal({ program: 'speaker', runDirectory: runDirectoryOf(node) }, 'plan')
     const { services }: Plan = JSON.parse(plan)
@@ -207,7 +213,7 @@ export class RoutersScene {
     return found?.reason ?? null
   }
 
-  /** The values of one of a speaker's metrics, by the name of the peer. */
+  /** Returns the values of one of a speaker's metrics, keyed by the `peer` label. */
   async metric(node: NodeName, name: string): Promise<Record<string, number>> {
     const text = await this.host(node).run(['curl', '-sf', 'http://127.0.0.1:7472/metrics'])
     const lines = text.matchAll(new RegExp(`^${name}\\{[^}]*peer="([^"]*)"[^}]*\\} (\\S+)$`, 'gm'))
@@ -215,7 +221,7 @@ export class RoutersScene {
   }
 }
 
-/** As `metallb peers` tells them. */
+/** One BGP peer in the JSON output of `metallb peers`. */
 export type PeerSeen = Readonly<{
   name: string
   state: string
@@ -241,10 +247,12 @@ function filesOf(name: RouterName): string {
   return directory
 }
 
-/** By the address here they reach the API server, in every world. */
+/**
+ * Builds a host's network plan. The host reaches the API server through this address, which is the same for all guides.
+ */
 function hostPlan(name: HostName, at: number): HostPlan {
   const last = 11 + at
-  // A router sends packets on to where they came from, and is to stay in their way.
+  // A router forwards packets back onto the same link, and must not send redirects that would take it out of the path.
   const forwarding = { ip_forward: 1, 'conf/all/send_redirects': 0, 'conf/eth0/send_redirects': 0 }
   const isRouter = name.startsWith('router')
   return {

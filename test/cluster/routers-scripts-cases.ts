@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The scripts and commands of the guide to several routers, run as they are written. */
+/** Runs the scripts and commands of the third-party multi-router guide unchanged. */
 import assert from 'node:assert/strict'
 import { delimiter, join } from 'node:path'
 import { test } from 'node:test'
@@ -16,12 +16,12 @@ const { world } = scene
 const { atAll, SERVICE_ROUTE, SYSTEM } = worlds
 const SCRIPTS = join(import.meta.dirname, 'guides')
 const PAGE = "require('node:http').createServer((_, answer) => answer.end('page')).listen(80, '192.168.1.240')"
-/** A client's network, behind router-1, on the same cable. */
+/** The client's network is behind router-1, on the same link. */
 const [CLIENT, GATEWAY] = ['10.9.9.9/24', '10.9.9.1']
 const seen = atAll([`${SERVICE_ROUTE} node-1 [64500] 64500:100`])
 const lines = (text: string) => text.trimEnd().split('\n')
 
-test('2.16, 0.24: what commands print of sessions, in the Pods of speakers and of the controller', async () => {
+test('2.16, 0.24: vtysh shows the BGP sessions in a speaker Pod and the planned routes in the controller Pod', async () => {
   await worlds.serve(guide('2.6-peers.yaml'))
   await routesAre(scene, seen)
   const summary = await scene.inPod('node-1', 'vtysh', '-c', 'show bgp summary')
@@ -35,7 +35,7 @@ test('2.16, 0.24: what commands print of sessions, in the Pods of speakers and o
   assert.match(stdout, /^Events:\n(?:.*\n)*.*BGPSessionUp/m)
 })
 
-test('2.16, 0.24: as they are written, with the last lines of logs', async () => {
+test("2.16, 0.24: the guides' kubectl logs and exec commands succeed as written", async () => {
   const commands = [
     'kubectl logs -n metallb-system -l component=controller | grep -i "bgp"',
     'kubectl exec -n metallb-system deploy/controller -- vtysh -c "show ip bgp"',
@@ -50,7 +50,7 @@ test('2.16, 0.24: as they are written, with the last lines of logs', async () =>
   }
 })
 
-test('2.15: the script that looks around shows what became of sessions', async () => {
+test('2.15: the monitoring script shows the BGP session events', async () => {
   const { status, stdout } = await world.run(['bash', join(SCRIPTS, '2.15-monitor.sh')])
   assert.equal(status, 0)
   const [, events = ''] = stdout.split('Recent BGP Events:\n')
@@ -63,7 +63,10 @@ test('2.15: the script that looks around shows what became of sessions', async (
 const within = async (name: HostName, commands: readonly string[]) =>
   await scene.host(name).run(['ip', '-batch', '-'], `${commands.join('\n')}\n`)
 
-/** The node answers for the address as kube-proxy has it, and the client asks by router-1, which falls back on router-2. */
+/**
+ * Gives the node the Service address as kube-proxy would, and routes the client through router-1, which falls back to
+ * router-2.
+ */
 async function wireClient(): Promise<void> {
   await scene.host('node-1').run(['sh', '-c', 'echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore'])
   await within('node-1', ['address add 192.168.1.240/32 dev lo', `route add 10.9.9.0/24 via 192.168.1.1`])
@@ -74,7 +77,7 @@ async function wireClient(): Promise<void> {
 
 const nextHop = async () => await scene.host('router-1').run(['ip', 'route', 'get', '192.168.1.240'])
 
-test('2.22: the script that leads a peer astray: one session closes and returns, and the client is served', async () => {
+test('2.22: the client is served while the failover script points a BGPPeer to a wrong address and back', async () => {
   await wireClient()
   const server = scene.host('node-1').spawn([process.execPath, '-e', PAGE], 'pipe')
   try {
@@ -90,19 +93,19 @@ test('2.22: the script that leads a peer astray: one session closes and returns,
     const script = `PATH=$0${delimiter}$PATH exec bash "$1"`
     const byClient = ['ip', 'netns', 'exec', 'client', 'bash', '-c', script, sleep.directory]
     const running = world.run([...byClient, join(SCRIPTS, '2.22-failover.sh')])
-    await becomes('the script has led router-1 astray', async () => sleep.begun(1))
+    await becomes('the script has changed the address of router-1', async () => sleep.begun(1))
     await sessionsAre(scene, { 'router-1': [], 'router-2': ['node-1'] })
     await becomes('router-1 falls back', async () => (await nextHop()).includes('via 192.168.1.2 '))
     assert.ok(await fetched())
     const asked = sleep.asked()
-    await becomes('the script has asked by the other way', async () => sleep.asked() >= asked + 2)
+    await becomes('the script has sent requests over the fallback path', async () => sleep.asked() >= asked + 2)
     const said = scene
       .speaker('node-1')
       .lines.findLast(({ event, bgpPeer }) => event === 'sessionDown' && bgpPeer === 'router-1')
     assert.match(String(said?.msg), /^session down: /)
     assert.match(scene.router('router-1').log(), /NOTIFICATION: received from neighbor 192\.168\.1\.10 6\/\d+ \(Cease/)
     sleep.end(1)
-    await becomes('the script has led it back', async () => sleep.begun(2))
+    await becomes('the script has restored the address', async () => sleep.begun(2))
     await sessionsAre(scene, { 'router-1': ['node-1'] })
     await becomes('router-1 has its own route', async () => (await nextHop()).includes('via 192.168.1.10 '))
     sleep.end(2)
@@ -124,7 +127,7 @@ test('2.22: the script that leads a peer astray: one session closes and returns,
 const sessionIds = async () =>
   await Promise.all((['router-2', 'router-3'] as const).map(async (name) => await sessionId(scene, name, 'node-1')))
 
-test('2.15: and after such a change the events name it', async () => {
+test('2.15: a BGPSessionDown event names the peer whose address was changed', async () => {
   const events = await kubectl(scene, 'get', 'events', ...SYSTEM)
   assert.match(events, /\bBGPSessionDown\b.*bgppeer\/router-1\b/)
 })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The guide to several routers, as these see it: sessions, advertisements, and what routers make of them. */
+/** Tests the third-party multi-router guide from the routers' side: sessions, advertisements and routing policy. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { endpointSlice } from '../../lab/cluster/objects.ts'
@@ -22,7 +22,7 @@ const { world } = scene
 const { atAll, SERVICE_ROUTE, SYSTEM } = worlds
 const byFirst = atAll(['node-1'] as const)
 const seen = atAll([`${SERVICE_ROUTE} node-1 [64500] 64500:100`])
-/** The guide has it for a router of Cisco. */
+/** Returns the FRR equivalent of the guide's Cisco route map. */
 const policyFor = (neighbor: string) => `bgp community-list standard METALLB permit 64500:100
 route-map METALLB-IN permit 10
  match community METALLB
@@ -40,7 +40,7 @@ const setPassword = async (password: string) => {
   await kubectl(scene, 'patch', 'bgppeer', 'router-3', ...SYSTEM, '--type=merge', '-p', patch)
 }
 
-test('three speakers and three routers of others start', async () => {
+test('three speakers and three third-party routers start for the multi-router guide', async () => {
   await scene.move(worlds.LAN)
   await Promise.all([
     ...NODES.map(async (node) => await scene.startSpeaker(node)),
@@ -50,7 +50,7 @@ test('three speakers and three routers of others start', async () => {
   ])
 })
 
-test('2.6: the node that owns the source address has three sessions, and the others dial nobody', async () => {
+test('2.6: only the node that has the source address connects to the three routers', async () => {
   await worlds.serve(guide('2.6-peers.yaml'))
   await sessionsAre(scene, byFirst)
   for (const node of ['node-2', 'node-3'] as const) {
@@ -66,11 +66,11 @@ test('2.6: the node that owns the source address has three sessions, and the oth
   assert.deepEqual([timers['bgpTimerHoldTimeMsecs'], timers['bgpTimerKeepAliveIntervalMsecs']], [90_000, 30_000])
 })
 
-test('2.8a, 2.18: all three routers see the address with its community', async () => {
+test('2.8a, 2.18: all three routers receive the address with its community', async () => {
   await routesAre(scene, seen)
 })
 
-test('2.6: with another password there is no session with that router, and those with the others stay', async () => {
+test('2.6: a wrong password takes down the session with that router only', async () => {
   const session = await sessionId(scene, 'router-1', 'node-1')
   await setPassword('another')
   await sessionsAre(scene, { ...byFirst, 'router-3': [] })
@@ -82,7 +82,7 @@ test('2.6: with another password there is no session with that router, and those
   assert.equal(await sessionId(scene, 'router-1', 'node-1'), session)
 })
 
-test('2.8b: with a pool that is wide enough, an aggregate for two of the routers', async () => {
+test('2.8b: with a wide enough pool, an aggregate is advertised to two of the routers', async () => {
   await world.applied(corrected(guide('2.4-pools.yaml'), '192.168.2.240-192.168.2.250', '192.168.2.0/24'))
   await world.applied(guide('2.8-advertisements.yaml'))
   await worlds.addPlain('dev', '{ metallb.io/address-pool: development-pool }')
@@ -92,7 +92,7 @@ test('2.8b: with a pool that is wide enough, an aggregate for two of the routers
   await routesAre(scene, seen)
 })
 
-test('2.20, 4.2: the policy of a router by our community, in the words of FRR', async () => {
+test('2.20, 4.2: an FRR route map sets the local preference based on the advertised community', async () => {
   const policy = policyFor(scene.addressOf('node-1'))
   assert.deepEqual(await preferencesOf('router-1'), [null])
   await configure(scene, 'router-1', policy)
@@ -101,7 +101,7 @@ test('2.20, 4.2: the policy of a router by our community, in the words of FRR', 
   await becomes('router-1 has no policy', async () => (await preferencesOf('router-1')).join() === '')
 })
 
-test('2.21: a pinned Service is announced by the nodes that have an endpoint of its own', async () => {
+test('2.21: a pinned Service is announced only by nodes that have one of its endpoints', async () => {
   await world.client.apply(endpointSlice('pinned-service', ['node-1']))
   await world.applied(guide('2.21-pinned-service.yaml'))
   assert.equal(await world.addressOf('pinned-service'), '192.168.1.241')
@@ -111,30 +111,37 @@ test('2.21: a pinned Service is announced by the nodes that have an endpoint of 
   await kubectl(scene, 'delete', 'service', 'pinned-service')
 })
 
-test('2.17: beside another localPref the Service is silent', async () => {
+test('2.17: a Service is not announced when its advertisements have conflicting localPref values', async () => {
   await world.applied(guide('2.17-filtered.yaml'))
   await routesAre(scene, atAll([]))
   assert.equal(await whySilent('critical-service'), 'conflictingAdvertisements')
 })
 
-test('2.17, 2.18: alone, two of the routers see the Service, and no router sees one without its label', async () => {
+test('2.17, 2.18: a filtered advertisement sends the labelled Service to two routers and an unlabelled one to none', async () => {
   await kubectl(scene, 'delete', 'bgpadvertisement', 'production-advertisement', ...SYSTEM)
   await worlds.addPlain('unlabelled')
   await routesAre(scene, { ...seen, 'router-3': [] })
-  await becomes('node-1 says why', async () => (await whySilent('unlabelled')) === 'noMatchingAdvertisement')
+  await becomes(
+    'node-1 reports noMatchingAdvertisement',
+    async () => (await whySilent('unlabelled')) === 'noMatchingAdvertisement',
+  )
   await routesAre(scene, { ...seen, 'router-3': [] })
 })
 
-test('2.19: prepended alone: one router sees a longer path, the others nothing, and localPref stays here', async () => {
+test('2.19: a prepending advertisement sends a longer AS path to one router only, without localPref', async () => {
   await kubectl(scene, 'delete', 'bgpadvertisement', 'filtered-advertisement', ...SYSTEM)
   await kubectl(scene, 'delete', 'service', 'critical-service')
   await world.applied(guide('2.19-prepend.yaml'))
   await routesAre(scene, { ...atAll([]), 'router-3': ['192.168.1.241/32 node-1 [64500 64500 64500]'] })
-  assert.deepEqual(await preferencesOf('router-3'), [100], 'BIRD’s own: it would take ours')
+  assert.deepEqual(
+    await preferencesOf('router-3'),
+    [100],
+    'this is BIRD’s default; it would accept a localPref from the speaker',
+  )
   await kubectl(scene, 'delete', 'service', 'unlabelled')
 })
 
-test('2.10: from three nodes, with two advertisements that agree, each router has three equal paths', async () => {
+test('2.10: each router has three equal paths from three nodes when two advertisements agree', async () => {
   await worlds.serve(guide('2.6-peers.yaml').replaceAll(/\n {2}sourceAddress: .*/g, ''))
   await world.applied(guide('2.10-ecmp.yaml'))
   await sessionsAre(scene, atAll(NODES))
@@ -143,14 +150,14 @@ test('2.10: from three nodes, with two advertisements that agree, each router ha
 
 type Paths = Readonly<Record<string, readonly { nexthops: readonly { ip: string; fib?: boolean }[] }[]>>
 
-/** Next hops of the route as router-1 uses them. */
+/** Returns the next hops of the route that router-1 has installed in its FIB. */
 const inUse = async () => {
   const paths: Paths = JSON.parse(await scene.frr['router-1'].ask('zebra', `show ip route ${SERVICE_ROUTE} json`))
   const nextHops = (paths[SERVICE_ROUTE] ?? []).flatMap(({ nexthops }) => nexthops)
   return nextHops.filter(({ fib }) => fib === true).map(({ ip }) => ip)
 }
 
-test('2.11: FRR is told of equal costs, and sends to three next hops', async () => {
+test('2.11: FRR with maximum-paths installs three ECMP next hops', async () => {
   const text = guide('2.11-ecmp.conf')
   await configure(scene, 'router-1', corrected(text, 'maximum-paths 4', 'maximum-paths 1'))
   await becomes('router-1 has one next hop', async () => (await inUse()).length === 1)

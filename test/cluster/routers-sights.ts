@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is waited for in the worlds of routers: sessions and routes as routers tell of them. */
+/** Provides helpers that query the test routers and wait for their BGP sessions, BFD sessions and routes. */
 import assert from 'node:assert/strict'
 import type { SeenRoute } from '../../lab/routers/router.ts'
 import { eventually } from '../interop/bgp-scene.ts'
@@ -7,7 +7,7 @@ import { NODES, type NodeName, ROUTERS, type RouterName, type RoutersScene } fro
 
 export type Sessions = Readonly<Partial<Record<RouterName, readonly NodeName[]>>>
 
-/** Resolves when each router named has sessions with these nodes, and with no other. */
+/** Waits until each listed router has BGP sessions with exactly these nodes. */
 export async function sessionsAre(scene: RoutersScene, expected: Sessions): Promise<void> {
   const wanted = JSON.stringify(expected)
   let seen = ''
@@ -17,10 +17,10 @@ export async function sessionsAre(scene: RoutersScene, expected: Sessions): Prom
     seen = JSON.stringify(Object.fromEntries(all))
     return seen === wanted ? true : undefined
   }
-  await eventually(probe, async () => `sessions are ${seen}, not ${wanted}\n${await peersText(scene)}`)
+  await eventually(probe, async () => `sessions are ${seen}, expected ${wanted}\n${await peersText(scene)}`)
 }
 
-/** Nodes that a router has a session with. */
+/** Returns the nodes with which a router has an established BGP session. */
 export async function sessionsOf(scene: RoutersScene, name: RouterName): Promise<NodeName[]> {
   const up: NodeName[] = []
   for (const node of NODES.filter((each) => scene.addressOf(each) !== '')) {
@@ -30,12 +30,15 @@ export async function sessionsOf(scene: RoutersScene, name: RouterName): Promise
   return up
 }
 
-/** Changes when a session of a router with a node is a new one; '' while there is none. */
+/**
+ * Returns a value that changes whenever the session between a router and a node is re-established, or '' while it is
+ * down.
+ */
 export async function sessionId(scene: RoutersScene, name: RouterName, node: NodeName): Promise<string> {
   return (await scene.router(name).session(scene.addressOf(node))).upSince
 }
 
-/** All of a router: each path as `PREFIX NODE [AS PATH] COMMUNITIES`, in the order of that text. */
+/** Returns all paths of a router as sorted `PREFIX NODE [AS PATH] COMMUNITIES` strings. */
 export async function routesOf(scene: RoutersScene, name: RouterName): Promise<string[]> {
   const routes = await scene.router(name).routes()
   return routes.map((route) => routeText(scene, route)).toSorted()
@@ -47,7 +50,7 @@ function routeText(scene: RoutersScene, { prefix, peer, nextHops, asPath, commun
   return [prefix, by, `[${asPath.join(' ')}]`, ...communities].join(' ')
 }
 
-/** Resolves when each router named has these routes, and no other. */
+/** Waits until each listed router has exactly these routes. */
 export async function routesAre(
   scene: RoutersScene,
   expected: Readonly<Partial<Record<RouterName, readonly string[]>>>,
@@ -61,12 +64,12 @@ export async function routesAre(
       return seen.join() === wanted.join() ? true : undefined
     }
     const otherwise = async () =>
-      `${name} has ${JSON.stringify(seen)}, not ${JSON.stringify(wanted)}\n${await peersText(scene)}`
+      `${name} has ${JSON.stringify(seen)}, expected ${JSON.stringify(wanted)}\n${await peersText(scene)}`
     await eventually(probe, otherwise)
   }
 }
 
-/** Resolves when BFD of a router with these nodes, and no other, is up. */
+/** Waits until a router's BFD sessions with exactly these nodes are up, and returns those sessions. */
 export async function bfdIsUp(
   scene: RoutersScene,
   name: 'router-1' | 'router-2',
@@ -79,11 +82,14 @@ export async function bfdIsUp(
     const up = seen.filter(({ status }) => status === 'up').map(({ peer }) => peer)
     return up.toSorted().join() === wanted ? true : undefined
   }
-  await eventually(probe, () => `${name} has BFD ${JSON.stringify(seen)}, not with ${wanted}`)
+  await eventually(
+    probe,
+    () => `${name} has the BFD sessions ${JSON.stringify(seen)}, expected sessions with ${wanted}`,
+  )
   return seen.filter(({ status }) => status === 'up')
 }
 
-/** As FRR tells of a session; intervals in milliseconds. */
+/** One entry of FRR's `show bfd peers json`. Intervals are in milliseconds. */
 export type BfdSeen = Readonly<{
   peer: string
   status: string
@@ -95,7 +101,7 @@ export type BfdSeen = Readonly<{
   'remote-echo-receive-interval': number
 }>
 
-/** What FRR tells of a session with a node. */
+/** Returns FRR's `show bgp neighbors` JSON for the session with a node. */
 export async function frrNeighbor(
   scene: RoutersScene,
   name: 'router-1' | 'router-2',
@@ -105,12 +111,12 @@ export async function frrNeighbor(
   return JSON.parse(await scene.frr[name].command(`show bgp neighbors ${address} json`))[address]
 }
 
-/** Configures bgpd as an administrator does. */
+/** Applies configuration lines to FRR's bgpd in `configure terminal` mode. */
 export async function configure(scene: RoutersScene, name: 'router-1' | 'router-2', text: string): Promise<void> {
   await scene.frr[name].command(`configure terminal\n${text.trim()}`)
 }
 
-/** Cuts a node and a router off from each other, and from nobody else; the result joins them again. */
+/** Drops all packets between one node and one router. Returns a function that restores the link. */
 export async function cut(scene: RoutersScene, name: RouterName, node: NodeName): Promise<() => Promise<void>> {
   const address = scene.addressOf(node)
   const rules = [
@@ -123,15 +129,15 @@ export async function cut(scene: RoutersScene, name: RouterName, node: NodeName)
   return async () => void (await scene.host(name).run(['nft', 'delete', 'table', 'ip', 'cut']))
 }
 
-/** Resolves when a probe of the test's own holds. */
+/** Polls until the predicate is true. `what` describes the condition in the timeout error. */
 export async function becomes(what: string, holds: () => Promise<boolean>): Promise<void> {
   await eventually(
     async () => ((await holds()) ? true : undefined),
-    () => `it never was so: ${what}`,
+    () => `timed out waiting until ${what}`,
   )
 }
 
-/** kubectl, where nothing is to be refused. */
+/** Runs kubectl, asserts that it succeeds, and returns its stdout. */
 export async function kubectl({ world }: RoutersScene, ...args: readonly string[]): Promise<string> {
   const { status, stdout, stderr } = await world.kubectl(...args)
   assert.equal(status, 0, stderr)
@@ -140,7 +146,7 @@ export async function kubectl({ world }: RoutersScene, ...args: readonly string[
 
 async function peersText(scene: RoutersScene): Promise<string> {
   const texts = NODES.map(async (node) => {
-    if (scene.speaker(node).hasEnded) return `${node} has ended; ${scene.speaker(node).lastWords()}`
+    if (scene.speaker(node).hasEnded) return `${node} has exited; ${scene.speaker(node).lastWords()}`
     const peers = await scene.peersOf(node).catch(() => [])
     const last = scene
       .speaker(node)

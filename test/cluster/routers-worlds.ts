@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Objects of the worlds of routers, and what is waited for in them besides sessions and routes. */
+/** Provides the manifests and setup steps that the router tests of the guides share. */
 import assert from 'node:assert/strict'
 import { fieldAt } from '../../lab/cluster/field.ts'
 import { endpointSlice } from '../../lab/cluster/objects.ts'
@@ -9,7 +9,7 @@ import { scene } from './routers-open.ts'
 import { NODES, type NodeName, type RouterName } from './routers-scene.ts'
 
 export const SYSTEM = ['-n', 'metallb-system'] as const
-/** Addresses of the guides to several routers, to high availability, and to the basics. */
+/** Host addresses in the multi-router, high-availability and introductory guides. */
 export const LAN = {
   'node-1': '192.168.1.10/24',
   'node-2': '192.168.1.11/24',
@@ -18,19 +18,22 @@ export const LAN = {
   'router-2': '192.168.1.2/24',
   'router-3': '192.168.1.3/24',
 } as const
-/** What the routers of the guide to several ones are told. */
+/** BGP settings of the routers in the multi-router guide. */
 export const CLUSTER = { asn: 64_501, remoteAs: 64_500 } as const
 export const PASSWORD = 'bgp-shared-secret'
 export const PRODUCTION = only(guide('2.8-advertisements.yaml'), 'production-advertisement')
 export const SERVICE = guide('2.18-critical-service.yaml')
 export const SERVICE_ROUTE = '192.168.1.240/32'
 
-/** The same for each of the routers. */
+/** Returns a record with the same value for each router. */
 export function atAll<T>(value: T): Readonly<Record<RouterName, T>> {
   return { 'router-1': value, 'router-2': value, 'router-3': value }
 }
 
-/** Pools, an advertisement, the guide's Service with pods on all nodes, and these peers; nothing else. */
+/**
+ * Resets the cluster and applies the guide's pools, advertisement and Service (with endpoints on all nodes), plus these
+ * BGPPeers.
+ */
 export async function serve(peers: string): Promise<void> {
   const { world } = scene
   await world.clear()
@@ -39,7 +42,7 @@ export async function serve(peers: string): Promise<void> {
   assert.equal(await world.addressOf('critical-service'), '192.168.1.240')
 }
 
-/** A Service like many others. */
+/** Returns the YAML of a minimal LoadBalancer Service. */
 export function plain(name: string, annotations = '{}'): string {
   return `apiVersion: v1
 kind: Service
@@ -48,7 +51,7 @@ spec: { type: LoadBalancer, ports: [{ port: 80 }] }
 `
 }
 
-/** Makes a plain Service with pods on all nodes; its address. */
+/** Creates a minimal Service with endpoints on all nodes, and returns its address. */
 export async function addPlain(name: string, annotations?: string): Promise<string> {
   await scene.world.client.apply(endpointSlice(name, NODES))
   await scene.world.applied(plain(name, annotations))
@@ -57,8 +60,13 @@ export async function addPlain(name: string, annotations?: string): Promise<stri
 
 const isValid = (state: unknown) => fieldAt(state, 'status', 'result') === 'Valid'
 
-/** Resolves when a node's speaker says that it finds no error in the configuration. */
+/** Waits until a node's speaker reports a valid configuration. */
 export async function findsNoError(node: NodeName): Promise<void> {
   const path = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'
-  await observed(scene.world.client, { path, name: `speaker-${node}` }, isValid, `${node} finds no error`)
+  await observed(
+    scene.world.client,
+    { path, name: `speaker-${node}` },
+    isValid,
+    `${node} reports a valid configuration`,
+  )
 }

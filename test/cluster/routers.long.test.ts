@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What routers of others see of the guides' blocks about BGP: nodes, routers and a client on one link, in network
- * namespaces of a sandbox that goes with its processes.
+ * Tests what third-party routers receive for the guides' BGP code blocks, with nodes, routers and a client on one link
+ * in network namespaces of a temporary sandbox.
  */
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 import { buildTool } from '../lab/wire-namespace.ts'
 
-test('the guides, as real routers see them (routers-cases.ts, in a sandbox)', async () => {
-  buildTool('test/lab/tap.c') // and with it the native part
+test('FRR and BIRD get the sessions and routes that the third-party BGP guides describe', async () => {
+  buildTool('test/lab/tap.c') // This also builds the native addon.
   await runScript([join(import.meta.dirname, 'routers-cases.ts')])
 })

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What alerts are about is broken in one cluster, piece by piece, and the commands in docs/runbooks/ name each cause.
- * runbooks.long.test.ts runs this file in a sandbox.
+ * Provokes the failure behind each alert in one cluster, and checks that the commands in docs/runbooks/ reveal its
+ * cause. runbooks.long.test.ts runs this file in a sandbox.
  */
 import assert from 'node:assert/strict'
 import { readdirSync, writeFileSync } from 'node:fs'
@@ -32,7 +32,7 @@ const ADDRESSES = {
   client: '10.0.0.200/24',
 } as const
 const NODES = ['node-1', 'node-2'] as const
-/** The first address of the pool `small`, which has two. */
+/** The first of the two addresses of the pool `small`. */
 const TAKEN = '10.0.0.100'
 const WALL =
   'table ip wall { chain in { type filter hook input priority 0; tcp dport 7946 drop; udp dport 7946 drop; }; }'
@@ -44,7 +44,7 @@ let controller: Controller
 
 after(async () => await scene.close())
 
-/** Instead of the one that was there. */
+/** Replaces the running controller with a new one. */
 async function startController(args: readonly string[] = []): Promise<void> {
   await (controller?.program ?? scene.controller).stop()
   const runDirectory = scratchDirectory('run-controller')
@@ -53,7 +53,7 @@ async function startController(args: readonly string[] = []): Promise<void> {
   controller = { program, runDirectory }
 }
 
-/** A directory with a certificate whose owner has not renewed it. */
+/** Writes a webhook certificate that expires in five days, and returns its directory. */
 async function oldCertificate(): Promise<string> {
   const directory = scratchDirectory('certificate')
   const validity = { notBeforeMs: Date.now() - DAY_MS, notAfterMs: Date.now() + 5 * DAY_MS }
@@ -76,14 +76,14 @@ async function serve(name: string, from: string): Promise<void> {
   ])
 }
 
-/** Resolves when the commands of the runbook print this; any white space there is one space. */
+/** Repeats the commands of a runbook until their output matches. Runs of white space are collapsed to one space. */
 async function leadsTo(page: string, cause: RegExp, how: Omit<Page, 'page'> = {}): Promise<void> {
   pages.add(`${page}.md`)
   const end = performance.now() + PATIENCE_MS
   for (;;) {
     const said = await followed(world, controller, { page, ...how })
     if (cause.test(said.replaceAll(/\s+/g, ' '))) return
-    assert.ok(performance.now() < end, `${page} does not lead to ${cause}:\n${said}`)
+    assert.ok(performance.now() < end, `the commands of ${page} do not print ${cause}:\n${said}`)
     await sleep(1000)
   }
 }
@@ -108,7 +108,7 @@ before(async () => {
   await serve('silent', 'forgotten')
 })
 
-test('a pool is full, so a Service waits; another Service is not announced', async () => {
+test('the runbooks find the causes of an exhausted pool, a pending Service and an unannounced Service', async () => {
   await leadsTo('MetalLBAddressPoolExhausted', /small: 2 of 2 .* default\/first: 10\.0\.0\.10/, {
     names: { POOL: 'small' },
   })
@@ -122,18 +122,19 @@ test('a pool is full, so a Service waits; another Service is not announced', asy
   await leadsTo('MetalLBServiceNotAnnounced', /silent .* no L2Advertisement .* WHAT HELPS kubectl /, silent)
 })
 
-test('one router has no BGP, the other one no BFD, and then it ends its sessions', async () => {
+test('the runbooks find the causes of a down BGP session, a down BFD session and a flapping session', async () => {
   await leadsTo('MetalLBBGPSessionDown', /node-1, node-2; BGPPeer tor-1 .* 10\.0\.0\.1 .* nobody listens there/, {
     isPlain: true,
   })
   await leadsTo('MetalLBBFDSessionDown', /node-1 10\.0\.0\.2 Established down/)
   await sessionsAre(scene, { 'router-2': NODES })
   await scene.stopRouter('router-2')
-  await scene.host('node-2').run(['nft', WALL]) // speakers say so ten seconds later, which a test below waits for
+  // The speakers report this ten seconds later, which a later test waits for.
+  await scene.host('node-2').run(['nft', WALL])
   await leadsTo('MetalLBBGPSessionFlapping', /"node-1" has lost its BGP session with peer "tor-2": the peer has closed/)
 })
 
-test('another machine takes the address of a Service', async () => {
+test("the address conflict runbook finds the external host that uses a Service's address", async () => {
   const client = scene.host('client')
   await client.run(['ip', 'address', 'add', `${TAKEN}/32`, 'dev', 'eth0'])
   client.spawn(['arping', '-U', '-c', '10', '-I', 'eth0', '-S', TAKEN, TAKEN], 'pipe')
@@ -143,7 +144,7 @@ test('another machine takes the address of a Service', async () => {
   )
 })
 
-test('a firewall hides a node, and then the node dies', async () => {
+test('the runbooks find a firewall that blocks the memberlist port, and then a dead node', async () => {
   await leadsTo('MetalLBSpeakerNotInRing', /✗ all speakers reach each other .* open port 7946/)
   await scene.speaker('node-2').kill()
   const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'node-2' } }
@@ -153,7 +154,7 @@ test('a firewall hides a node, and then the node dies', async () => {
   })
 })
 
-test('nobody has renewed the certificate, so the API server accepts mistakes', async () => {
+test('the runbooks find an expiring webhook certificate and an invalid object that the API server accepted', async () => {
   await leadsTo(
     'MetalLBCertificateExpiring',
     /the certificate of the webhooks ends on .* renew the files in --cert-dir/,
@@ -165,7 +166,7 @@ test('nobody has renewed the certificate, so the API server accepts mistakes', a
   )
 })
 
-test('there never were valid pools; then controllers lack their rights', async () => {
+test('the runbooks find a configuration that was never valid and a controller without RBAC permissions', async () => {
   await world.kubectl('-n', HOME, 'delete', 'configmap', 'metallb-last-valid')
   await apply(world.client, [pool('wrong', `${TAKEN}/32`)])
   await startController()
@@ -178,6 +179,6 @@ test('there never were valid pools; then controllers lack their rights', async (
   await leadsTo('MetalLBControllerDown', /controller-a .* Running .* Lease could not be read .* is forbidden/)
 })
 
-test('no runbook is left out', () => {
+test('every runbook is covered by a test', () => {
   assert.deepEqual([...pages, ...OF_FLEET].toSorted(), readdirSync(RUNBOOKS).toSorted())
 })

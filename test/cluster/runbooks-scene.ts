@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs the commands of a runbook as an administrator does, with kubectl and its plugin, where Pods are processes. */
+/**
+ * Runs the commands of a runbook as an administrator would, with kubectl and the plugin, against Pods that are local
+ * processes.
+ */
 import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { type ClusterProgram, LAUNCHER } from '../../lab/cluster/program.ts'
@@ -9,26 +12,32 @@ import type { GuideWorld } from './guide-world.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 export const RUNBOOKS = join(ROOT, 'docs/runbooks')
-/** Those for several clusters, which fleet-operations.long.test.ts follows. */
+/** The multi-cluster runbooks, which fleet-operations.long.test.ts covers. */
 export const OF_FLEET: ReadonlySet<string> = new Set([
   'MetalLBGlobalServiceNotServed.md',
   'MetalLBFleetPoolsOverlap.md',
   'MetalLBFleetClusterDown.md',
 ])
 
-/** The controller that administrators ask, and where it has its socket. */
+/** The controller process that runbook commands query, and the directory of its admin socket. */
 export type Controller = Readonly<{ program: ClusterProgram; runDirectory: string }>
 
-/** What a reader puts in place of words such as POOL. */
+/** Values that a reader substitutes for a runbook's placeholders, such as POOL. */
 export type Names = Readonly<Record<string, string>>
 
 const PLUGIN = 'kubectl metallb '
 const PLAIN = /^`(kubectl exec .* -- metallb .*)`$/m
 
-/** The commands of docs/runbooks/PAGE.md; `isPlain`: for a reader without the plugin, which is then not there. */
+/**
+ * Selects the commands of docs/runbooks/PAGE.md. With `isWithoutPlugin`, the plugin is not installed and the
+ * alternative command is used.
+ */
 export type Page = Readonly<{ page: string; isPlain?: boolean; names?: Names }>
 
-/** What the commands print, one after the other; if one is about Pods that do not exist, only that. */
+/**
+ * Runs a runbook's commands and returns their combined output. If a command refers to Pods that do not exist, returns
+ * only that error.
+ */
 export async function followed(world: GuideWorld, controller: Controller, followedPage: Page): Promise<string> {
   const { page, isPlain = false, names = {} } = followedPage
   const text = readFileSync(join(RUNBOOKS, `${page}.md`), 'utf8')
@@ -48,7 +57,10 @@ export async function followed(world: GuideWorld, controller: Controller, follow
   return existsSync(unmatched) ? readFileSync(unmatched, 'utf8') : stdout + stderr
 }
 
-/** There is no kubelet, so `exec` and `logs` are answered here. The Pods that a command selects or names have to exist. */
+/**
+ * Returns a kubectl wrapper that emulates `exec` and `logs`, because there is no kubelet. The Pods that a command
+ * selects or names must exist.
+ */
 function standIn(kubectl: string, directory: string, { runDirectory }: Controller): string {
   return `#!/bin/sh
 before='' isAboutPod='' pods=''

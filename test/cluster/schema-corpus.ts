@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Objects to ask two validators about: those of our files, and every field of every kind, right and wrong. */
+/**
+ * Generates the objects on which two schema validators are compared: those in the project's files, and valid and
+ * invalid values for every field of every kind.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
@@ -12,12 +15,12 @@ const ROOT = join(import.meta.dirname, '../..')
 const FOLDERS = ['examples', 'lab/manifests', 'test/worlds']
 const GROUPS = /^(?:fleet\.)?metallb\.io\//
 
-/** Every object of our API groups in the files of the project, each once. */
+/** Returns every distinct object of the MetalLB API groups in the project's files. */
 export function fileCases(): Case[] {
   return casesIn((object) => GROUPS.test(String(object['apiVersion'])))
 }
 
-/** Every Service of type LoadBalancer there. */
+/** Returns every distinct LoadBalancer Service in the project's files. */
 export function serviceCases(): Case[] {
   return casesIn(({ apiVersion, kind, spec }) => {
     return apiVersion === 'v1' && kind === 'Service' && isRecord(spec) && spec['type'] === 'LoadBalancer'
@@ -55,7 +58,7 @@ function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-/** For each version of each kind: an object with every field, and that object with one field in another way. */
+/** Returns, for each version of each kind, an object with every field set and variants of it with one field changed. */
 export function fieldCases(): Case[] {
   return readCrds(ROOT).flatMap((crd) => {
     const whole = wholeObject(crd)
@@ -78,7 +81,9 @@ function peer(spec: object): Case {
   return caseOf('metallb.io/v1beta2', 'BGPPeer', { myASN: 1, peerASN: 2, peerAddress: '192.0.2.1', ...spec })
 }
 
-/** Each of these with each of the others: half of what is asked of a GlobalService is about combinations. */
+/**
+ * Returns all combinations of these fields, because half of the GlobalService validation rules are cross-field rules.
+ */
 function globalServices(): Case[] {
   const checks = [undefined, {}, { tcp: {} }, { http: {} }, { tcp: {}, http: {} }]
   return [undefined, 'all', 'failover'].flatMap((policy) =>
@@ -95,7 +100,7 @@ function globalServices(): Case[] {
 const FLEET = 'fleet.metallb.io/v1alpha1'
 const PATHS = ['', '/', '/health', 'health', '/a b', '/a\n', '/\u{1F600}', '/~!?&=%20']
 
-/** What CEL rules are about: durations as Go reads them, and fields that need or exclude each other. */
+/** Returns objects that exercise the CEL rules: Go duration syntax, and fields that require or exclude each other. */
 export function celCases(): Case[] {
   const durations = DURATIONS.split('|').flatMap((time) => [
     peer({ connectTime: time }),
@@ -120,7 +125,7 @@ export function celCases(): Case[] {
       ),
     ),
   )
-  // As a file gives it: what is undefined is not there.
+  // Round-trip through JSON to drop undefined fields, as if the object came from a file.
   return [...durations, ...paths, ...globalServices(), ...advertisements].map((one) => JSON.parse(JSON.stringify(one)))
 }
 
@@ -131,7 +136,7 @@ function wholeObject({ group, kind, version, schema }: CrdVersion): Case['object
   return { apiVersion: `${group}/${version}`, kind, metadata, ...sections }
 }
 
-/** A value that its schema takes, with all there may be in it. */
+/** Returns a value that the schema accepts, with every optional field set. */
 function sample(schema: Structural): unknown {
   switch (schema.type) {
     case 'object': {
@@ -157,7 +162,7 @@ function accepts({ pattern, format, minLength = 0 }: Structural, text: string): 
   return text.length >= minLength && (pattern === undefined || new RegExp(pattern, 'u').test(text))
 }
 
-/** Paths of all values in a whole object. */
+/** Yields the path of every value in a fully populated object. */
 function* placesIn(schema: Structural, path: FieldPath): Generator<FieldPath> {
   if (path.length > 0) yield path
   for (const [name, field] of Object.entries(schema.properties ?? {})) yield* placesIn(field, [...path, name])
@@ -196,7 +201,7 @@ const SCALARS = [
 const SHAPES = [[], ['text'], [7], [null], [[]], [{}], {}, { unknown: 1 }, { unknown: null }, { unknown: {} }]
 const VALUES: readonly unknown[] = [...SCALARS, ...SHAPES]
 
-/** Around its bounds, and what is particular to its type. */
+/** Returns values around the schema's bounds and values that are specific to its type. */
 function ownValues(schema: Structural): unknown[] {
   const { minimum, maximum, maxLength, minLength } = schema
   const numbers = [minimum, maximum].flatMap((bound) => (bound === undefined ? [] : [bound - 1, bound, bound + 1]))

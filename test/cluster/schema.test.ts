@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the API server makes of objects and what `validateStructure` makes of them offline are the same: the verdict, and
- * of a valid one also the object, with its defaults and without unknown fields.
+ * Checks that `validateStructure` offline agrees with the API server: on whether an object is valid and, if so, on the
+ * object after defaulting and pruning.
  *
- * The server is asked twice. For the shape it gets the CRDs' schemas under another group, without their CEL rules, whose
- * work offline is the model's, and without status as a subresource, so that status is looked at like the rest. For the
- * files of the project it gets the CRDs as they are.
+ * The server has two sets of CRDs. For structural validation it gets the schemas under another group, without CEL rules
+ * (which the model implements offline) and without the status subresource (so that status is validated too). For the
+ * comparison of the CEL rules it gets the unmodified CRDs.
  */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
@@ -33,7 +33,10 @@ before(async () => {
 })
 after(async () => await server.stop())
 
-/** A CRD for each version of this one, `v1beta1.shape.metallb.io`: one alone needs no conversion. */
+/**
+ * Returns one single-version CRD for each version of this CRD, in a group such as `v1beta1.shape.metallb.io`, so that
+ * no conversion is needed.
+ */
 function shapes(crd: Manifest): Manifest[] {
   const text = JSON.stringify(crd['spec'], (key, value: unknown) => (LEFT_OUT.has(key) ? undefined : value))
   const spec: { names: { plural: string }; versions: { name: string }[] } = JSON.parse(text)
@@ -60,14 +63,17 @@ async function askServer({ object }: Case, asShape: boolean): Promise<Verdict> {
   return { refusal: JSON.stringify(fieldAt(answer.body, 'message') ?? answer.status) }
 }
 
-/** Where the object counts: a GlobalService beside its Service, all others in our namespace. */
+/**
+ * Returns the namespace in which an object takes effect: that of its Service for a GlobalService, otherwise
+ * metallb-system.
+ */
 function homeOf(object: Case['object']): string {
   return object['kind'] === 'GlobalService' ? String(fieldAt(object, 'metadata', 'namespace')) : NAMESPACE
 }
 
 const PLURALS: Readonly<Record<string, string>> = { ity: 'ities', us: 'uses' }
 
-/** Status is looked at, too: what programs write has to be right. */
+/** Validates an object offline, including its status, because what the components write must be valid too. */
 function askOurs({ object }: Case): Verdict {
   const home = fieldAt(object, 'metadata', 'namespace') ?? NAMESPACE
   if (home !== homeOf(object)) return { refusal: `it is in namespace ${JSON.stringify(home)}` }
@@ -80,7 +86,7 @@ function askOurs({ object }: Case): Verdict {
 
 const sections = (object: unknown) => ({ spec: fieldAt(object, 'spec'), status: fieldAt(object, 'status') })
 
-/** Where the two differ, in words. */
+/** Describes how the server's result differs from the offline result. Returns undefined if they agree. */
 async function difference(one: Case): Promise<string | undefined> {
   const [theirs, ours] = [await askServer(one, true), askOurs(one)]
   if ('refusal' in theirs && 'refusal' in ours) return undefined
@@ -98,7 +104,7 @@ function sorted(value: unknown): string {
   )
 }
 
-/** Those that differ in a way that is not listed here, and the ways listed here in which none differs. */
+/** Returns the differences that match no expected pattern, and the expected patterns that match no difference. */
 async function unexpected(cases: readonly Case[], expected: readonly RegExp[]): Promise<string[]> {
   const found: string[] = []
   await inParallel(cases, 8, async (one) => {
@@ -107,40 +113,40 @@ async function unexpected(cases: readonly Case[], expected: readonly RegExp[]): 
   })
   const idle = expected.filter((pattern) => !found.some((words) => pattern.test(words)))
   const strange = found.filter((words) => !expected.some((pattern) => pattern.test(words)))
-  return [...strange, ...idle.map((pattern) => `nothing is like ${pattern}`)]
+  return [...strange, ...idle.map((pattern) => `no difference matches ${pattern}`)]
 }
 
-/** Up to 1.35 the server stores what MetalLB, which reads 32 bits, then fails to read. */
+/** Up to Kubernetes 1.35, the server stores integers that MetalLB, which reads 32 bits, then fails to parse. */
 const LARGE = /^BGPAdvertisement v1beta1 spec\.aggregationLength(?:V6)?: -?\d{10,}: only we refuse it/
 const ON_PURPOSE: readonly RegExp[] = [
-  // The server takes a list for a time. Only programs write this status.
+  // The server accepts a list as a timestamp. Only components write this status.
   /^ConfigurationState v1beta1 status\.conditions\.0\.lastTransitionTime: \[.*\]: only we refuse it/,
   /^GlobalService v1alpha1 status\.lastHeartbeatTime: \[.*\]: only we refuse it/,
-  // Conditions of one type twice: nobody reads this status from a file.
+  // Duplicate condition types are not detected offline, because this status is never read from a file.
   /^ConfigurationState v1beta1 status\.conditions: .* only the server refuses it: .* Duplicate value/,
 ]
 
-test('each field of each kind, right and wrong', async (context) => {
+test('validateStructure agrees with the API server on valid and invalid values of every field of every kind', async (context) => {
   const cases = fieldCases()
   context.diagnostic(`${cases.length} objects`)
   const minor = Number(fieldAt(await server.client.get('/version'), 'minor'))
   assert.deepEqual(await unexpected(cases, minor < 36 ? [LARGE, ...ON_PURPOSE] : ON_PURPOSE), [])
 })
 
-test('the objects of our files', async (context) => {
+test("validateStructure agrees with the API server on the objects in the project's files", async (context) => {
   const cases = fileCases()
   context.diagnostic(`${cases.length} objects`)
   assert.deepEqual(await unexpected(cases, []), [])
 })
 
-/** Of the problems that the model finds, those that the server knows, too, by the CRDs' CEL rules. */
+/** Reports whether a problem that the model finds is also detected by the CEL rules of the CRDs. */
 function isOfCel({ code, field }: Problem): boolean {
   if (code === 'invalidDuration') return field === 'spec.connectTime' || field === 'spec.gracefulRestart.restartTime'
   return code === 'invalidConnectTime' || code === 'invalidRestartTime' || code === 'selectorsWithAggregation'
 }
 
-test('the CEL rules refuse what the model refuses by the same rules, and nothing else', async (context) => {
-  // An old version of a kind needs a webhook that converts it, which is another test's.
+test('the CEL rules of the CRDs reject exactly the objects that the equivalent offline rules reject', async (context) => {
+  // A v1beta1 BGPPeer needs the conversion webhook, which another test covers.
   const cases = [...celCases(), ...fileCases()].filter(({ object }) => !isOldPeer(object))
   context.diagnostic(`${cases.length} objects`)
   const wrong: string[] = []
@@ -150,17 +156,20 @@ test('the CEL rules refuse what the model refuses by the same rules, and nothing
     const verdict = 'refusal' in theirs ? theirs.refusal : 'accepted'
     if (verdict !== 'accepted') refused++
     const agreed = ours === 'otherwise' || (verdict === 'accepted') === (ours === 'accepted')
-    if (!agreed) wrong.push(`${one.name} ${JSON.stringify(one.object['spec'])}: the server: ${verdict}; we: ${ours}`)
+    if (!agreed) wrong.push(`${one.name} ${JSON.stringify(one.object['spec'])}: server: ${verdict}; offline: ${ours}`)
   })
   assert.deepEqual(wrong, [])
-  assert.ok(refused > 30, `the server refused only ${refused}`)
+  assert.ok(refused > 30, `the server rejected only ${refused} objects`)
 })
 
 function isOldPeer({ kind, apiVersion }: Case['object']): boolean {
   return kind === 'BGPPeer' && apiVersion === 'metallb.io/v1beta1'
 }
 
-/** `otherwise`: wrong by its shape, which the other tests compare. */
+/**
+ * Returns 'accepted', the CEL-related problems, or 'otherwise' for a structurally invalid object, which the other tests
+ * compare.
+ */
 function celVerdict({ object }: Case): string {
   const found = [...inspect(object, { namespace: NAMESPACE })]
   const sound = found.flatMap(({ find }) => find?.object ?? [])

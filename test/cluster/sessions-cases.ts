@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * BGPPeers with a mistake, and what a new administrator sees of them by `kubectl get` and `kubectl describe`. The tests are
- * one story. sessions.long.test.ts runs this file in a namespace.
+ * Tests what `kubectl get` and `kubectl describe` show an administrator about misconfigured BGPPeers. The tests run in
+ * order. sessions.long.test.ts runs this file in a network namespace.
  */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
@@ -61,34 +61,34 @@ function secret(password: string): Manifest {
   return { apiVersion: 'v1', kind: 'Secret', metadata, type: 'kubernetes.io/basic-auth', stringData: { password } }
 }
 
-/** A BGPPeer as it should be, except for these fields. */
+/** Builds a correct BGPPeer and overrides these fields. */
 function peer(name: string, fields: object): Manifest {
   const right = { myASN: 64500, peerASN: ROUTER.asn, peerAddress: ROUTER.address, peerPort: ROUTER.port }
   return metallb('BGPPeer', name, { ...right, passwordSecret: { name: 'tor' }, ...fields }, 'v1beta2')
 }
 
-/** Resolves when an event of the BGPPeer says this. */
+/** Waits until the message of an event of the BGPPeer matches. */
 async function said(name: string, what: RegExp): Promise<void> {
   const path = `${PEER_EVENTS}?fieldSelector=involvedObject.name%3D${name}`
   const holds = (all: ReadonlyMap<string, Manifest>) =>
     [...all.values()].some((event) => what.test(String(fieldAt(event, 'message'))))
-  await observedAll(client, path, { holds, what: `an event of ${name} says ${what}`, deadlineMs: 60_000 })
+  await observedAll(client, path, { holds, what: `an event of ${name} matches ${what}`, deadlineMs: 60_000 })
 }
 
 async function sessionIs(name: string, words: RegExp): Promise<void> {
   const holds = (all: ReadonlyMap<string, Manifest>) =>
     [...all.values()].some(({ status }) => fieldAt(status, 'bgpPeer') === name && words.test(JSON.stringify(status)))
-  await observedAll(client, SESSIONS, { holds, what: `the session with ${name} is ${words}`, deadlineMs: 60_000 })
+  await observedAll(client, SESSIONS, { holds, what: `the session with ${name} matches ${words}`, deadlineMs: 60_000 })
 }
 
-/** Waits until the BGPPeer says so, and returns its row of `kubectl get`. */
+/** Waits until the BGPPeer's status.sessions has this value, and returns its row of `kubectl get`. */
 async function peerRow(name: string, sessions: string): Promise<string> {
   const holds = (object: Manifest | undefined) => fieldAt(object, 'status', 'sessions') === sessions
   await observed(client, { path: PEERS, name }, holds, `${name} has ${sessions} sessions`)
   return await rowOf('bgppeers')
 }
 
-/** The only row that `kubectl get` prints, without the name of the object. */
+/** Returns the only row that `kubectl get` prints, without the object's name. */
 async function rowOf(...what: readonly string[]): Promise<string> {
   const rows = (await kubectl('-n', 'metallb-system', 'get', ...what, '--no-headers')).trim().split('\n')
   assert.equal(rows.length, 1)
@@ -112,10 +112,10 @@ async function announcedIs(words: RegExp): Promise<void> {
     const found = all.find((one) => fieldAt(one, 'type') === 'metallb.io/Announced')
     return words.test(['status', 'reason', 'message'].map((field) => String(fieldAt(found, field))).join(' '))
   }
-  await observed(client, { path: SERVICES, name: 'web' }, holds, `web is ${words}`)
+  await observed(client, { path: SERVICES, name: 'web' }, holds, `the Announced condition of web matches ${words}`)
 }
 
-test('a wrong password is named by an event of the BGPPeer, by its session, and by the Service', async () => {
+test('a wrong BGP password is reported in a BGPPeer event, the BGPSessionState and the Service condition', async () => {
   await apply(client, [secret('wrong'), pool('a', '192.0.2.0/24'), metallb('BGPAdvertisement', 'a', {})])
   await apply(client, [peer('password', {}), service('web'), endpointSlice('web', [NODE])])
   await sessionIs('password', /"Active".*the cause may be a firewall, or another password/)
@@ -134,9 +134,9 @@ test('a wrong password is named by an event of the BGPPeer, by its session, and 
   assert.doesNotMatch(await kubectl('describe', 'service', 'web'), /announcing from node/)
 })
 
-test('a wrong ASN is named in the same places', async () => {
+test('a wrong peer ASN is reported in a BGPPeer event, the BGPSessionState and the BGPPeer status', async () => {
   await client.delete(peer('password', {}))
-  await sessionsAre(0) // else the speaker may hear of the right password first, and that session comes up
+  await sessionsAre(0) // Otherwise the speaker may receive the correct password first and establish the old session.
   await apply(client, [secret('right'), peer('asn', { peerASN: 64999 })])
   const words = /the peer says it is AS 64501, expected 64999/
   await sessionIs('asn', words)
@@ -146,24 +146,27 @@ test('a wrong ASN is named in the same places', async () => {
   assert.equal(await peerRow('asn', '0/1'), '10.0.0.2 64999 0/1')
 })
 
-test('once the mistake is mended, the session is up, and the Service is announced and says to whom', async () => {
+test('after the BGPPeer is corrected, the session comes up and a Service event names the peer that gets the routes', async () => {
   await apply(client, [peer('asn', {})])
   await sessionIs('asn', /"Established"/)
   await announcedIs(/^True Announced/)
   await sessionsAre(1)
   const words = 'announcing from node "node-1" with protocol "bgp": routes are sent to asn'
   const holds = (all: ReadonlyMap<string, Manifest>) => [...all.values()].some((event) => event['message'] === words)
-  await observedAll(client, '/api/v1/namespaces/default/events', { holds, what: 'an event says who gets the routes' })
+  await observedAll(client, '/api/v1/namespaces/default/events', {
+    holds,
+    what: 'an event names the peer that gets the routes',
+  })
   assert.ok((await kubectl('describe', 'service', 'web')).includes(words))
 })
 
-test('kubectl get shows in a row how each BGPPeer, pool and Service is', async () => {
+test('kubectl get shows the state of BGPPeers, pools, Service statuses and sessions in their printer columns', async () => {
   assert.equal(await peerRow('asn', '1/1'), '10.0.0.2 64501 1/1')
   const layer2 = metallb('L2Advertisement', 'a', { interfaces: ['eth0'] })
   await apply(client, [layer2])
   await observedAll(client, L2_STATUSES, {
     holds: (all) => [...all.values()].some(({ status }) => status !== undefined),
-    what: 'a node answers for web',
+    what: 'a node announces web over layer 2',
   })
   const kinds = [['ipaddresspools'], ['servicebgpstatuses'], ['servicel2statuses', '-o', 'wide'], ['bgpsessionstates']]
   const rows: string[] = []
@@ -177,7 +180,7 @@ test('kubectl get shows in a row how each BGPPeer, pool and Service is', async (
   await client.delete(layer2)
 })
 
-test('a router that goes away silences the Service; a BGPPeer that is deleted takes its session along', async () => {
+test('a Service reports noSession when its router stops, and deleting the BGPPeer deletes its BGPSessionState', async () => {
   router.stop()
   await sessionIs('asn', /"Active"/)
   await announcedIs(/^False noSession .*: node-1 has no session with BGPPeer asn: /)
@@ -185,7 +188,7 @@ test('a router that goes away silences the Service; a BGPPeer that is deleted ta
   await sessionsAre(0)
 })
 
-test('nothing was refused to the speaker, and it wrote little', () => {
+test('the speaker is never denied a request and patches BGPSessionStates at most 12 times', () => {
   const events = server.auditEvents().filter(({ user }) => user.username.endsWith(':metallb-system:speaker'))
   assert.deepEqual(
     events.filter(({ responseStatus }) => responseStatus?.code === 403),

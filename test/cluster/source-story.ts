@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A source that follows the Services of an API server while that, or the way to it, has its troubles. */
+/** Runs an informer for the Services of an API server while the server, or the connection to it, fails. */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ApiServer } from '../../lab/cluster/api-server.ts'
@@ -15,7 +15,7 @@ import { keyOfObject, type ObjectEvent, type ObjectListener } from '../../src/li
 
 export const WANTED = { resource: SERVICES, fieldSelector: 'spec.type=LoadBalancer' } as const
 
-/** How a program is told of an API server; without a file, the system's authorities count. */
+/** Builds a client configuration for an API server. If `caFile` is null, the system's CAs are used. */
 export function configOf(url: string, token: string, caFile: string | null): KubeConfig {
   return {
     server: new URL(url),
@@ -28,7 +28,7 @@ export function configOf(url: string, token: string, caFile: string | null): Kub
   }
 }
 
-/** Keeps what it was told, and every version that it was told of. */
+/** An ObjectListener that records the current objects and every delivered resourceVersion. */
 export class Listener implements ObjectListener {
   readonly objects = new Map<string, string>()
   readonly versions: string[] = []
@@ -47,10 +47,13 @@ export class Listener implements ObjectListener {
   onProblems(): void {}
 }
 
-/** What a story can look at. */
+/** The started informer, its listener and its log lines, as passed to a test scenario. */
 export type Scene = Readonly<{ source: KubeSource; listener: Listener; log: string[] }>
 
-/** Plays a story with a source at `url`, the API server's or a proxy's, that has started; in the end it knows exactly what the API server has. */
+/**
+ * Starts an informer against `url` (the API server or a proxy) and runs the scenario. Then asserts that the informer's
+ * cache matches the API server and that nothing was delivered twice.
+ */
 export async function play(
   server: ApiServer,
   { url = server.url, random = Math.random }: Readonly<{ url?: string; random?: () => number }>,
@@ -72,14 +75,14 @@ export async function play(
     await story({ source, listener, log })
     await agree(server, listener)
     const twice = listener.versions.filter((told, index) => listener.versions.indexOf(told) !== index)
-    assert.deepEqual(twice, [], 'nothing is told twice')
+    assert.deepEqual(twice, [], 'no event is delivered twice')
   } finally {
     await source.stop()
     api.close()
   }
 }
 
-/** Waits until the listener knows what the API server has. */
+/** Waits up to 60 s until the listener has exactly the Services and resourceVersions that the API server has. */
 export async function agree(server: ApiServer, listener: Listener): Promise<void> {
   const path = `${pathOf(SERVICES)}?fieldSelector=spec.type%3DLoadBalancer`
   const expected = async () => {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a cluster shows of BGP: ServiceBGPStatus objects, events, the ConfigurationState and the condition of Services
- * that the controller makes of them. The tests are one story. speaker-bgp.test.ts runs this file in a namespace.
+ * Tests how BGP shows up in the cluster: ServiceBGPStatus objects, events, the ConfigurationState, and the Service
+ * condition that the controller derives from them. The tests run in order. speaker-bgp.test.ts runs this file in a
+ * network namespace.
  */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
@@ -26,7 +27,7 @@ const PEER_EVENTS = '/api/v1/namespaces/metallb-system/events'
 const CONTROLLER_PORT = 9120
 const SPEAKER_PORT = 9122
 const ROUTER = { address: '10.0.0.2', port: 1790, asn: 64501 }
-/** Of the router `tor`, which is up all the time. */
+/** Port of the router `tor`, which is up throughout the tests. */
 const TOR_PORT = 1799
 
 let server: ApiServer
@@ -60,7 +61,7 @@ async function start(program: 'controller' | 'speaker', name: string, port: numb
   return started
 }
 
-/** Nobody has the addresses of other peers than `tor` and `near`: their sessions never come up. */
+/** Builds a BGPPeer. Sessions come up only with peers, such as `tor` and `near`, at which a test router listens. */
 function peer(name: string, address: string, fields: object = {}): Manifest {
   return metallb('BGPPeer', name, { myASN: 64500, peerASN: 64501, peerAddress: address, ...fields }, 'v1beta2')
 }
@@ -73,7 +74,9 @@ const peersOf = (object: Manifest | undefined) => {
 
 const mine = (all: Objects) => [...all.values()].filter(({ metadata }) => metadata.labels?.['metallb.io/node'] === NODE)
 
-/** The one ServiceBGPStatus by which this node says something about a Service, when it names these peers. */
+/**
+ * Waits until this node has exactly one ServiceBGPStatus for the Service and it lists these peers. Returns that object.
+ */
 async function statusOf(name: string, peers: string): Promise<Manifest> {
   const all = await observedAll(client, ofService(name), {
     holds: (objects) => mine(objects).length === 1 && peersOf(mine(objects)[0]) === peers,
@@ -96,14 +99,14 @@ async function eventAbout(path: string, name: string, reason: string): Promise<M
   const [event] = (
     await observedAll(client, `${path}?${about(name, reason)}`, {
       holds: ({ size }) => size > 0,
-      what: `${reason} is said of ${name}`,
+      what: `${name} has a ${reason} event`,
     })
   ).values()
   assert.ok(event)
   return event
 }
 
-/** How often each protocol was said to begin. */
+/** Returns the count of each nodeAssigned event of a Service, keyed by message. */
 async function assignments(name: string): Promise<Record<string, unknown>> {
   const { items } = await client.list(`${EVENTS}?${about(name, 'nodeAssigned')}`)
   return Object.fromEntries(items.map((event) => [String(fieldAt(event, 'message')), fieldAt(event, 'count')]))
@@ -111,7 +114,7 @@ async function assignments(name: string): Promise<Record<string, unknown>> {
 
 const BY_BGP = `announcing from node "${NODE}" with protocol "bgp": routes are sent to tor`
 
-test('a Service whose routes are to be sent: to whom, by which node, whose object; and that it began', async () => {
+test('the speaker writes a ServiceBGPStatus with peers, node and owner Pod, and records a nodeAssigned event', async () => {
   const elsewhere = { nodeSelectors: [{ matchLabels: { rack: 'another' } }] }
   await apply(client, [pool('a', '192.0.2.1-192.0.2.9'), metallb('BGPAdvertisement', 'a', {})])
   await apply(client, [peer('tor', ROUTER.address, { peerPort: TOR_PORT }), peer('elsewhere', '10.0.0.7', elsewhere)])
@@ -133,7 +136,7 @@ test('a Service whose routes are to be sent: to whom, by which node, whose objec
   assert.deepEqual(await assignments('web'), { [BY_BGP]: 1 })
 })
 
-test('peers that come and go are followed, and no other beginning is said', async () => {
+test('ServiceBGPStatus follows added and removed peers without another nodeAssigned event', async () => {
   await client.create(peer('agg', '10.0.0.9'))
   const { metadata } = await statusOf('web', 'agg,tor')
   await client.delete(peer('agg', '10.0.0.9'))
@@ -141,7 +144,7 @@ test('peers that come and go are followed, and no other beginning is said', asyn
   assert.deepEqual(await assignments('web'), { [BY_BGP]: 1 })
 })
 
-/** Two of them share an address, which is one route for each. */
+/** Builds a Service with a shared address, for which each sharing Service contributes a route. */
 function sharing(name: string, port: number): Manifest {
   const annotations = { 'metallb.io/allow-shared-ip': 'both', 'metallb.io/loadBalancerIPs': '192.0.2.9' }
   const ports = [{ name: 'http', protocol: 'TCP', port }]
@@ -152,7 +155,7 @@ function adFor(app: string, peers: readonly string[]): Manifest {
   return metallb('BGPAdvertisement', app, { peers, serviceSelectors: [{ matchLabels: { app } }] })
 }
 
-test('two Services on one address: each names the peers of its own routes, not those of the other one', async () => {
+test('the ServiceBGPStatus of each Service on a shared address lists only the peers of its own routes', async () => {
   await client.create(peer('agg', '10.0.0.9'))
   await client.delete(metallb('BGPAdvertisement', 'a', {}))
   await apply(client, [adFor('one', ['tor']), adFor('two', ['agg'])])
@@ -168,14 +171,14 @@ test('two Services on one address: each names the peers of its own routes, not t
   await statusOf('web', 'tor')
 })
 
-/** As a speaker leaves them. */
+/** Builds a ServiceBGPStatus such as an earlier speaker would leave behind. */
 function left(name: string, node: string, of: string): Manifest {
   const object = metallb('ServiceBGPStatus', name, {})
   const labels = { 'metallb.io/node': node, 'metallb.io/service-name': of, 'metallb.io/service-namespace': 'default' }
   return { ...object, metadata: { ...object.metadata, labels } }
 }
 
-test('what other nodes say is left alone, what is in the way of this node’s goes, and what is deleted comes back', async () => {
+test('the speaker keeps the ServiceBGPStatus objects of other nodes, deletes its own orphans and recreates deleted ones', async () => {
   const first = await statusOf('web', 'tor')
   for (const object of [left('bgp-theirs', 'node-9', 'web'), left('bgp-orphan', NODE, 'gone')])
     await client.create(object)
@@ -184,17 +187,20 @@ test('what other nodes say is left alone, what is in the way of this node’s go
   await observedAll(client, ofService('web'), {
     holds: (all) =>
       all.size === 2 && !all.has(first.metadata.name) && [...all.values()].some((one) => peersOf(one) === 'tor'),
-    what: 'the status of this node is made again beside the other one',
+    what: 'the status of this node is recreated next to that of the other node',
   })
   await client.delete(endpointSlice('web', [NODE]))
-  const names = await observedAll(client, ofService('web'), { holds: ({ size }) => size === 1, what: 'it is gone' })
+  const names = await observedAll(client, ofService('web'), {
+    holds: ({ size }) => size === 1,
+    what: 'the status of this node is deleted',
+  })
   assert.deepEqual([...names.keys()], ['bgp-theirs'])
   await client.delete(left('bgp-theirs', 'node-9', 'web'))
   await client.create(endpointSlice('web', [NODE]))
   await statusOf('web', 'tor')
 })
 
-test('another speaker on the node takes over what the one before it left, and writes nothing', async () => {
+test("a replacement speaker adopts its predecessor's ServiceBGPStatus without rewriting it", async () => {
   const found = await statusOf('web', 'tor')
   const said = await assignments('web')
   await speaker.kill()
@@ -217,18 +223,24 @@ const announced = (object: Manifest | undefined) => {
   return found === undefined ? '' : `${String(fieldAt(found, 'status'))} ${String(fieldAt(found, 'reason'))}`
 }
 
-test('a Service that no node announces is said to be silent, and to be announced when routes are to be sent', async () => {
+test('the Announced condition is False for a Service without endpoints and becomes True once its routes are advertised', async () => {
   const place = { path: SERVICES, name: 'quiet' }
   await client.create(service('quiet'))
-  await observed(client, place, (object) => announced(object) === 'False noEndpoints', 'quiet is said to be silent')
+  await observed(
+    client,
+    place,
+    (object) => announced(object) === 'False noEndpoints',
+    'quiet is reported as not announced',
+  )
   await client.create(endpointSlice('quiet', [NODE]))
-  await observed(client, place, (object) => announced(object) === 'True Announced', 'quiet is said to be announced')
+  await observed(client, place, (object) => announced(object) === 'True Announced', 'quiet is reported as announced')
   const { items } = await client.list(`${OURS}/servicel2statuses`)
   assert.deepEqual(items, [])
-  assert.equal(announced(await client.get(`${SERVICES}/web`)), '') // it was announced all along
+  // It has no condition, because it was announced from the start.
+  assert.equal(announced(await client.get(`${SERVICES}/web`)), '')
 })
 
-test('the only node that can announce it dies: the Service is said to be silent, whatever that node wrote before', async () => {
+test("the Announced condition becomes False when the only eligible node dies, despite that node's stale status", async () => {
   const labels = { 'node.kubernetes.io/exclude-from-external-load-balancers': '' }
   await createNode(client, 'spare', { address: '10.0.0.3', labels })
   const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: NODE } }
@@ -238,7 +250,7 @@ test('the only node that can announce it dies: the Service is said to be silent,
     await observed(client, place, (object) => announced(object) === words, `quiet is ${words}`)
   }
   await client.patchStatus(node, { conditions: [{ type: 'Ready', status: 'Unknown', reason: 'NodeStatusUnknown' }] })
-  await becomes('False speakerSilent') // the other node has no speaker
+  await becomes('False speakerSilent') // The other node has no speaker.
   await client.patchStatus(node, { conditions })
   await becomes('True Announced')
   await client.delete({ ...node, metadata: { name: 'spare' } })
@@ -246,7 +258,7 @@ test('the only node that can announce it dies: the Service is said to be silent,
 
 const result = (object: Manifest | undefined) => fieldAt(object, 'status', 'result')
 
-test('a configuration with an error is said in the ConfigurationState; the peers of the last valid one stay', async () => {
+test('the speaker reports an invalid BGPPeer in its ConfigurationState and keeps the last valid peers', async () => {
   const place = { path: `${OURS}/configurationstates`, name: `speaker-${NODE}` }
   await observed(client, place, (object) => result(object) === 'Valid', 'the state is Valid')
   await client.create(peer('odd', '10.0.0.6', { bfdProfile: 'none' }))
@@ -258,7 +270,7 @@ test('a configuration with an error is said in the ConfigurationState; the peers
   await observed(client, place, (object) => result(object) === 'Valid', 'the state is Valid again')
 })
 
-test('a session that comes up and one that is lost are events of the BGPPeer; another node’s is not', async () => {
+test('the speaker records session up, limited and down events on a BGPPeer, but none for peers of other nodes', async () => {
   await client.create(peer('near', ROUTER.address, { peerPort: ROUTER.port, dualStackAddressFamily: true }))
   const up = await eventAbout(PEER_EVENTS, 'near', 'BGPSessionUp')
   const { metadata } = await client.get('/apis/metallb.io/v1beta2/namespaces/metallb-system/bgppeers/near')
@@ -272,12 +284,12 @@ test('a session that comes up and one that is lost are events of the BGPPeer; an
   assert.match(String(fieldAt(limited, 'message')), lacks)
   await observedAll(client, `${OURS}/bgpsessionstates`, {
     holds: (all) => all.values().some((state) => lacks.test(String(fieldAt(state, 'status', 'message')))),
-    what: 'a BGPSessionState says so, too',
+    what: 'a BGPSessionState reports the limitation too',
   })
   await statusOf('web', 'near,tor')
   const web = await client.get(`${SERVICES}/web`)
   const route = `${String(fieldAt(web, 'status', 'loadBalancer', 'ingress', 0, 'ip'))}/32`
-  await until(() => router.routes.has(route), `the router to hear of ${route}`, 10_000)
+  await until(() => router.routes.has(route), `the router to receive a route to ${route}`, 10_000)
 
   router.stop()
   const down = await eventAbout(PEER_EVENTS, 'near', 'BGPSessionDown')
@@ -286,7 +298,7 @@ test('a session that comes up and one that is lost are events of the BGPPeer; an
     String(fieldAt(down, 'message')),
     new RegExp(`^node "${NODE}" has lost its BGP session with peer "near": .`),
   )
-  await statusOf('web', 'near,tor') // what is configured, not what is up
+  await statusOf('web', 'near,tor') // The status lists the configured peers, not the established ones.
   const { items } = await client.list(`${PEER_EVENTS}?fieldSelector=involvedObject.name%3Delsewhere`)
   assert.deepEqual(items, [])
 })
@@ -298,7 +310,7 @@ const replacing = (object: Manifest, name: string): Manifest => ({
 
 const isMoved = (web?: Manifest) => web?.metadata.annotations?.['metallb.io/ip-allocated-from-pool'] === 'b'
 
-test('apply, then prune: a pool and a BGPPeer get new names, and address and session stay', async () => {
+test('renaming a pool and a BGPPeer with metallb.io/replaces keeps the address and the BGP session', async () => {
   const [newPool, newPeer] = [pool('b', '192.0.2.1-192.0.2.9'), peer('rack', ROUTER.address, { peerPort: TOR_PORT })]
   const { sessions } = tor
   const held = fieldAt(await client.get(`${SERVICES}/web`), 'status', 'loadBalancer')
@@ -325,7 +337,7 @@ test('apply, then prune: a pool and a BGPPeer get new names, and address and ses
   assert.deepEqual([tor.sessions, tor.open], [sessions, 1])
 })
 
-test('a router takes no capabilities: what another node has found out saves this one the minute', async (t) => {
+test('the speaker falls back to an OPEN without capabilities early when another node has confirmed that the router needs it', async (t) => {
   const old = new PlainRouter(ROUTER.asn)
   old.takesCapabilities = false
   t.after(() => old.stop())
@@ -337,11 +349,11 @@ test('a router takes no capabilities: what another node has found out saves this
   const omittedCapabilities = ['routeRefresh', 'fourOctetAs', 'ipv4']
   await client.patchStatus(theirs, { node: 'node-9', bgpPeer: 'old', bgpStatus: 'Established', omittedCapabilities })
   const own = await client.create(peer('old', ROUTER.address, { peerPort: ROUTER.port + 2 }))
-  await until(() => old.routes.size > 0, 'the router to hear of a route', REFUSING_MS / 2)
+  await until(() => old.routes.size > 0, 'the router to receive a route', REFUSING_MS / 2)
   await client.delete(own)
 })
 
-test('nothing was refused to controller and speaker', () => {
+test('the API server denied no request of the controller or speaker during the BGP status tests', () => {
   const refused = server.auditEvents().filter(({ responseStatus, user }) => {
     return responseStatus?.code === 403 && user.username.startsWith('system:serviceaccount:metallb-system:')
   })
@@ -351,11 +363,11 @@ test('nothing was refused to controller and speaker', () => {
   )
 })
 
-test('definitions are taken away, with all that configures BGP: session and routes stay', async () => {
+test('the speaker keeps its BGP session and routes when the CRDs are deleted with all configuration', async () => {
   const last = new PlainRouter(ROUTER.asn)
   await last.listen(ROUTER.address, ROUTER.port + 1)
   await client.create(peer('last', ROUTER.address, { peerPort: ROUTER.port + 1 }))
-  await until(() => last.routes.size > 0, 'the router to hear of a route', 10_000)
+  await until(() => last.routes.size > 0, 'the router to receive a route', 10_000)
   await removeCrds(client)
   await speaker.said('the configuration vanishes, which nobody decided: it stays in use as it was')
   await sleep(1000)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** In a network namespace of their own, where there is a router. */
+/** Runs the speaker's BGP tests in a dedicated network namespace that contains a router. */
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 
-test('the speaker and its BGPPeers with a real API server (speaker-bgp-cases.ts, in a network namespace)', () =>
+test('the speaker reports its BGP peers and routes in status objects and events', () =>
   runTestsInNamespace(join(import.meta.dirname, 'speaker-bgp-cases.ts')))

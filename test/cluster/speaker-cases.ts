@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The speaker in a cluster, with its own rights: what it answers on the wire and what it writes about it, with the API
- * server there, gone, and back. speaker.test.ts runs this file in a network namespace.
+ * Tests the speaker in a cluster with its real RBAC permissions: its ARP replies and the status it writes, while the
+ * API server is available, down and back again. speaker.test.ts runs this file in a network namespace.
  */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
@@ -37,14 +37,14 @@ const POD: Manifest = {
 
 let server: ApiServer
 let tap: Tap
-/** On tmpfs, as /run is. */
+/** The run directory is on tmpfs, like /run. */
 let runDirectory: string
 const speakers: ClusterProgram[] = []
 
 before(async () => {
   ip('link', 'set', 'lo', 'up')
   makeWire('eth0', 'far')
-  ip('link', 'set', 'far', 'arp', 'off') // the station's end is no link of the node
+  ip('link', 'set', 'far', 'arp', 'off') // The client's end of the veth pair must not act as an interface of the node.
   runDirectory = mkdtempSync('/dev/shm/metallb-speaker-')
   server = await startApiServer()
   await applyCrds(server.client)
@@ -64,7 +64,7 @@ afterEach(async () => {
   for (const speaker of speakers.splice(0)) if (!speaker.hasEnded) await speaker.kill()
 })
 
-/** Starts one as its DaemonSet would; it then has said that it is ready. */
+/** Starts a speaker as its DaemonSet would, and resolves when it is ready. */
 async function start(...flags: readonly string[]): Promise<ClusterProgram> {
   const off = ['--port=0', '--health-probe-port=0', '--run-dir', runDirectory]
   const where = [
@@ -83,7 +83,7 @@ async function start(...flags: readonly string[]): Promise<ClusterProgram> {
   return speaker
 }
 
-/** A Service with an address, as a controller leaves it, and one ready endpoint. */
+/** Creates a Service with one ready endpoint and assigns its address in place of the controller. */
 async function serve(name: string, address: string): Promise<Manifest> {
   const object = service(name)
   await apply(server.client, [object, endpointSlice(name, [NODE])])
@@ -97,7 +97,7 @@ const answeredSoon = (address: string, expected: boolean) => answersSoon(tap, ad
 const ofService = (name: string) => `${L2}?labelSelector=metallb.io/service-name%3D${name}`
 const isComplete = (object: Manifest) => fieldAt(object, 'status', 'node') !== undefined
 
-/** The one complete ServiceL2Status of a Service. */
+/** Waits until the Service has exactly one complete ServiceL2Status, and returns it. */
 async function statusOf(name: string): Promise<Manifest> {
   const found = await observedAll(server.client, ofService(name), {
     holds: (objects) =>
@@ -121,7 +121,7 @@ async function noStatusOf(name: string): Promise<void> {
 const eventsOf = (name: string, reason: string) =>
   `${EVENTS}?fieldSelector=${encodeURIComponent(`involvedObject.name=${name},reason=${reason}`)}`
 
-test('a Service with an address is answered for, and that is written down: status, owner, event', async () => {
+test('the speaker replies to ARP for a Service address, writes a ServiceL2Status owned by its Pod and records an event', async () => {
   await start()
   const web = await serve('web', '192.0.2.1')
   await answeredSoon('192.0.2.1', true)
@@ -138,7 +138,7 @@ test('a Service with an address is answered for, and that is written down: statu
   assert.deepEqual(fieldAt(metadata, 'ownerReferences'), [owner])
   const events = await observedAll(server.client, eventsOf('web', 'nodeAssigned'), {
     holds: (objects) => objects.size > 0,
-    what: 'nodeAssigned is said',
+    what: 'a nodeAssigned event exists',
   })
   const [event] = events.values()
   assert.equal(fieldAt(event, 'message'), `announcing from node "${NODE}" with protocol "layer2"`)
@@ -151,14 +151,14 @@ test('a Service with an address is answered for, and that is written down: statu
   await noStatusOf('web')
 })
 
-test('a restart finds its statuses right: none is written, and nodeAssigned is not said again', async () => {
+test('a restarted speaker rewrites no ServiceL2Status and does not repeat the nodeAssigned event', async () => {
   await start()
   const web = await serve('again', '192.0.2.2')
   const first = await statusOf('again')
   await speakers[0]?.stop()
   const speaker = await start()
   await answeredSoon('192.0.2.2', true)
-  await serve('marker', '192.0.2.3') // what comes after it is written after it
+  await serve('marker', '192.0.2.3') // Writes are ordered, so the marker's status shows that earlier writes are done.
   await statusOf('marker')
   assert.equal((await statusOf('again')).metadata.resourceVersion, first.metadata.resourceVersion)
   const { items } = await server.client.list(eventsOf('again', 'nodeAssigned'))
@@ -172,7 +172,7 @@ test('a restart finds its statuses right: none is written, and nodeAssigned is n
   await noStatusOf('marker')
 })
 
-test('what a dead node left behind goes when this one answers, and a deleted status comes back', async () => {
+test('the speaker deletes the ServiceL2Status of a dead node when it takes over, and recreates a deleted one', async () => {
   await start()
   const left = metallb('ServiceL2Status', 'l2-dead', {})
   const labels = {
@@ -186,20 +186,20 @@ test('what a dead node left behind goes when this one answers, and a deleted sta
   await server.client.delete({ ...first, apiVersion: 'metallb.io/v1beta1', kind: 'ServiceL2Status' })
   await observedAll(server.client, ofService('taken'), {
     holds: (objects) => objects.size === 1 && !objects.has(first.metadata.name),
-    what: 'the status is made again',
+    what: 'the status is recreated',
   })
   await server.client.delete(taken)
   await noStatusOf('taken')
 })
 
-test('the API server is killed: the speaker answers on, also after its own kill, from what it kept', async () => {
+test('the speaker keeps announcing while the API server is down, and restarts from its checkpoint', async () => {
   const speaker = await start()
   const kept = await serve('kept', '192.0.2.5')
   const gone = await serve('gone', '192.0.2.6')
   await answeredSoon('192.0.2.6', true)
   await statusOf('gone')
   const state = join(runDirectory, 'speaker-state')
-  await until(() => readFileSync(state, 'utf8').includes('"192.0.2.6"'), 'the address to be kept', 10_000)
+  await until(() => readFileSync(state, 'utf8').includes('"192.0.2.6"'), 'the address to be checkpointed', 10_000)
   await server.kill()
   await speaker.said('the API server does not answer; what is known stays in use')
   assert.equal(await isAnswered('192.0.2.5'), true)
@@ -212,7 +212,7 @@ test('the API server is killed: the speaker answers on, also after its own kill,
   const second = await start()
   await second.said('the API server does not answer: announcing from the last known state until it does')
   assert.equal(await isAnswered('192.0.2.5'), true)
-  assert.equal(await isAnswered('192.0.2.6'), true) // nobody could tell it
+  assert.equal(await isAnswered('192.0.2.6'), true) // The speaker cannot know about the deletion yet.
 
   await server.start()
   await second.said('the API server answers; its objects replace the last known state')
@@ -223,7 +223,7 @@ test('the API server is killed: the speaker answers on, also after its own kill,
   await noStatusOf('kept')
 })
 
-test('without an API server and without a last known state nothing is announced, and the log says why', async () => {
+test('the speaker announces nothing and logs why when it has neither an API server nor a checkpoint', async () => {
   const first = await start()
   const web = await serve('lost', '192.0.2.7')
   await answeredSoon('192.0.2.7', true)
@@ -248,7 +248,7 @@ test('without an API server and without a last known state nothing is announced,
   await server.client.delete(web)
 })
 
-test('what is kept is readable by its owner alone', async () => {
+test("the speaker's checkpoint file is readable only by its owner", async () => {
   const speaker = await start()
   await serve('kept', '192.0.2.5')
   await statusOf('kept')
@@ -259,7 +259,7 @@ test('what is kept is readable by its owner alone', async () => {
   await server.client.delete(service('kept'))
 })
 
-test('interfaces: named in the status; where none of them is here, announceFailed', async () => {
+test('the speaker lists advertised interfaces in ServiceL2Status, and records announceFailed when the node has none of them', async () => {
   const path = await server.client.pathOf(metallb('L2Advertisement', 'lan', {}))
   await start()
   const web = await serve('bound', '192.0.2.8')
@@ -275,7 +275,7 @@ test('interfaces: named in the status; where none of them is here, announceFaile
       [...objects.values()].some(({ message }) =>
         String(message).endsWith('192.0.2.8 is to be answered on interface eth9; node node-1 has eth0'),
       ),
-    what: 'announceFailed is said',
+    what: 'an announceFailed event exists',
   })
   await noStatusOf('bound')
   assert.equal(await isAnswered('192.0.2.8'), false)
@@ -287,7 +287,7 @@ test('interfaces: named in the status; where none of them is here, announceFaile
   await noStatusOf('bound')
 })
 
-test('every Node is of the control plane and excluded: it answers all the same, and an event of the Node says why', async () => {
+test('the speaker ignores the exclusion label when every Node is an excluded control-plane node, and records a Node event', async () => {
   const labels = {
     'node-role.kubernetes.io/control-plane': '',
     'node.kubernetes.io/exclude-from-external-load-balancers': '',
@@ -303,7 +303,7 @@ test('every Node is of the control plane and excluded: it answers all the same, 
   const selector = encodeURIComponent(`involvedObject.kind=Node,reason=excludeLabelIgnored`)
   await observedAll(server.client, `${EVENTS}?fieldSelector=${selector}`, {
     holds: (objects) => [...objects.values()].some(({ involvedObject }) => fieldAt(involvedObject, 'name') === NODE),
-    what: 'excludeLabelIgnored is said of the Node',
+    what: 'the Node has an excludeLabelIgnored event',
   })
   await label(Object.fromEntries(Object.keys(labels).map((key) => [key, null])))
   await server.client.delete(web)
@@ -312,7 +312,7 @@ test('every Node is of the control plane and excluded: it answers all the same, 
 
 const result = (object: Manifest | undefined) => fieldAt(object, 'status', 'result')
 
-test('a configuration with an error is said in the ConfigurationState, and the last valid one stays', async () => {
+test('the speaker reports an invalid pool in its ConfigurationState and keeps the last valid configuration', async () => {
   const place = { path: STATES, name: `speaker-${NODE}` }
   await start()
   const web = await serve('steady', '192.0.2.9')
@@ -336,7 +336,7 @@ test('a configuration with an error is said in the ConfigurationState, and the l
   await server.client.delete(web)
 })
 
-test('only what is needed is asked for', () => {
+test('the speaker lists and watches only the resources that it needs, with selectors', () => {
   const asked = server
     .auditEvents()
     .filter(({ user, verb }) => user.username.endsWith(':speaker') && (verb === 'list' || verb === 'watch'))
@@ -362,7 +362,7 @@ function listsAdvertisements({ user, verb, objectRef, responseStatus }: AuditEve
   return isRead && user.username.endsWith(':speaker')
 }
 
-test('definitions are taken away, with all that configures it: it answers on; a deleted advertisement counts', async () => {
+test('the speaker keeps announcing when the CRDs are deleted, but withdraws when an advertisement is deleted', async () => {
   const speaker = await start()
   const web = await serve('lasting', '192.0.2.10')
   await answeredSoon('192.0.2.10', true)
@@ -380,7 +380,7 @@ test('definitions are taken away, with all that configures it: it answers on; a 
   await server.client.delete(web)
 })
 
-test('asked to end while it waits for an API server, it ends at once, with status 0', async () => {
+test('the speaker exits promptly with status 0 on SIGTERM while it waits for the API server', async () => {
   for (const name of readdirSync(runDirectory)) rmSync(join(runDirectory, name), { recursive: true })
   await server.kill()
   const off = ['--port=0', '--health-probe-port=0', '--run-dir', runDirectory, '--namespace', 'metallb-system']

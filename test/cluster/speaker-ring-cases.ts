@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Speakers in a cluster that are a ring: how they find each other, who answers when one dies, and what they write, with
- * the API server there and away. The tests are one story. speaker-ring.test.ts runs this file in namespaces.
+ * Tests speakers that form a memberlist in a cluster: discovery, failover and status writes, with and without the API
+ * server. The tests run in order. speaker-ring.test.ts runs this file in network namespaces.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -16,14 +16,14 @@ import { Prober } from '../lab/failover-prober.ts'
 import { Tap, until } from '../lab/wire-namespace.ts'
 import { LABELS, NODES, type NodeName, RingScene } from './speaker-ring-scene.ts'
 
-/** The bound is 1 s; here twice that, as the machine may be busy. */
+/** Twice the 1 s failover target, to allow for a busy machine. */
 const TAKEN_OVER_MS = 2000
 const STATION = '02:00:00:00:00:ff'
 /** No host has this address. */
 const NOBODY = '192.168.1.99'
 let scene: RingScene
 let prober: Prober
-/** Of Service `web`, which node-1 answers for while it can. */
+/** Address of the Service `web`, for which node-1 is the preferred announcer. */
 let address = ''
 
 before(async () => {
@@ -37,7 +37,7 @@ after(async () => {
   await scene.close()
 })
 
-/** Kills a node's speaker; asserts that the other node's answers soon. */
+/** Kills a node's speaker and asserts that the other node takes over in time. */
 async function crash(node: NodeName): Promise<void> {
   const killedMs = monotonicMs()
   await scene.on(node).kill()
@@ -45,7 +45,7 @@ async function crash(node: NodeName): Promise<void> {
   assert.ok(tookMs <= TAKEN_OVER_MS, `${tookMs} ms`)
 }
 
-/** What speakers asked of Pods, and what was refused to them. */
+/** Returns the label selectors with which speakers listed Pods, and the requests that were denied to them. */
 function asked(): { lists: string[]; refused: string[] } {
   const all = scene.server.auditEvents().filter(({ user }) => user.username.endsWith(':speaker'))
   const lists = all.filter(({ verb, objectRef }) => verb === 'list' && objectRef?.resource === 'pods')
@@ -56,13 +56,13 @@ function asked(): { lists: string[]; refused: string[] } {
   }
 }
 
-test('one restarts while it looks in vain for another: what it wrote before stays', async () => {
+test('a speaker that restarts while another speaker Pod is unreachable does not rewrite its ServiceL2Status', async () => {
   const lost = await scene.addPod('node-9', NOBODY)
   await scene.start('node-1')
   const first = await scene.statusNames('web', 'node-1')
   await scene.on('node-1').kill()
   await scene.start('node-1')
-  await scene.serve('marker', 'node-1') // what is written of it comes after what is put right at the start
+  await scene.serve('marker', 'node-1') // The marker's status is written after any corrections made at startup.
   await scene.statusNames('marker', 'node-1')
   assert.equal((await scene.statusNames('web', 'node-1'))?.metadata.resourceVersion, first?.metadata.resourceVersion)
   await scene.server.client.delete(service('marker'))
@@ -70,7 +70,7 @@ test('one restarts while it looks in vain for another: what it wrote before stay
   await scene.on('node-1').stop()
 })
 
-test('they find each other by the addresses of their Pods, with the rights that they are given', async () => {
+test('speakers discover each other by their Pod addresses, with the RBAC permissions of the manifests', async () => {
   await scene.start('node-1')
   await scene.start('node-2')
   await scene.watching()
@@ -80,7 +80,7 @@ test('they find each other by the addresses of their Pods, with the rights that 
   await scene.statusNames('web', 'node-1')
 })
 
-test('one is killed: the other one answers, and the status names it; and back', async () => {
+test('the address and its ServiceL2Status fail over when a speaker is killed, and fail back when it restarts', async () => {
   await crash('node-1')
   await scene.statusNames('web', 'node-2')
   await scene.start('node-1')
@@ -88,11 +88,15 @@ test('one is killed: the other one answers, and the status names it; and back', 
   await scene.statusNames('web', 'node-1')
 })
 
-test('without an API server the ring goes on: one is killed, and finds the other again by the addresses of the Nodes', async () => {
+test('without the API server, failover works and a restarted speaker rejoins the memberlist through the Node addresses', async () => {
   await scene.correctNodes()
   for (const node of NODES) {
     const kept = () => readFileSync(join(scene.runDirectory(node), 'speaker-state'), 'utf8')
-    await until(() => kept().includes(address) && kept().includes('"192.168.1.12"'), `${node} to keep it`, 10_000)
+    await until(
+      () => kept().includes(address) && kept().includes('"192.168.1.12"'),
+      `${node} to checkpoint its state`,
+      10_000,
+    )
   }
   await scene.server.kill()
   await scene.on('node-2').said('the API server does not answer; what is known stays in use')
@@ -107,7 +111,7 @@ test('without an API server the ring goes on: one is killed, and finds the other
   await scene.statusNames('web', 'node-1')
 })
 
-test('a station that claims the address: an event of the Service says which; the owner answers on', async () => {
+test('the speaker records an addressConflict event with the MAC of an external host that claims its address, and keeps announcing', async () => {
   const tap = new Tap('switch')
   await tap.ready
   const number = address.split('.').reduce((all, part) => all * 256 + Number(part), 0)
@@ -117,7 +121,7 @@ test('a station that claims the address: an event of the Service says which; the
     const events: Objects = await observedAll(
       scene.server.client,
       `/api/v1/namespaces/default/events?fieldSelector=${about}`,
-      { holds: ({ size }) => size > 0, what: 'addressConflict is said' },
+      { holds: ({ size }) => size > 0, what: 'an addressConflict event exists' },
     )
     const [event] = events.values()
     assert.match(

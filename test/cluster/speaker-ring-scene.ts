@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Two nodes, a client and an API server on one switch; speakers with the rights and variables of their Pods. */
+/**
+ * Provides two nodes, a client and an API server on one switch, with speakers that have the permissions and environment
+ * of their Pods.
+ */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -40,14 +43,17 @@ export class RingScene {
   readonly #speakers = new Map<NodeName, ClusterProgram>()
   readonly #runDirectories = new Map(NODES.map((node) => [node, scratchDirectory(`run-${node}`)]))
 
-  /** `open` makes one. */
+  /** Use `create` to build a fixture. */
   constructor(server: ApiServer, client: Host) {
     this.server = server
     this.client = client
     writeFileSync(join(this.#key, 'secretkey'), 'a-secret-of-22-letters')
   }
 
-  /** All but Services and speakers. The Nodes' addresses are those of another network, which only Pods know better. */
+  /**
+   * Creates everything except Services and speakers. The Nodes get addresses in another network, so only the Pod IPs
+   * are reachable.
+   */
   static async open(flags: Readonly<Record<string, string>> = {}): Promise<RingScene> {
     ip('link', 'set', 'lo', 'up')
     const [client] = await buildNetwork([PLANS.client, PLANS['node-1'], PLANS['node-2']])
@@ -70,7 +76,7 @@ export class RingScene {
     await this.server.stop()
   }
 
-  /** The Pod of a node's speaker, as the API server knows it. */
+  /** Creates the Pod object of a node's speaker with the given Pod IP. */
   async addPod(node: string, podIP: string): Promise<Manifest> {
     const pod = podOf(node)
     await this.server.client.create(pod)
@@ -78,7 +84,7 @@ export class RingScene {
     return pod
   }
 
-  /** From now on the Nodes have the addresses at which their speakers are. */
+  /** Sets the Nodes' addresses to those on which their speakers are reachable. */
   async correctNodes(): Promise<void> {
     for (const node of NODES) {
       const addresses = [{ type: 'InternalIP', address: PLANS[node].address }]
@@ -87,7 +93,7 @@ export class RingScene {
     }
   }
 
-  /** Starts a node's speaker as its DaemonSet would; it has said that it is ready. */
+  /** Starts a node's speaker as its DaemonSet would, and resolves when it is ready. */
   async start(node: NodeName, flags: readonly string[] = []): Promise<ClusterProgram> {
     const place = ['--kubeconfig', this.server.kubeconfigFor('speaker'), '--run-dir', this.runDirectory(node)]
     const env = {
@@ -105,14 +111,14 @@ export class RingScene {
     return speaker
   }
 
-  /** Resolves when both speakers that run now watch each other. */
+  /** Waits until both running speakers have logged that their BFD mesh session is up. */
   async watching(): Promise<void> {
     await Promise.all([this.on('node-1').said(watches('node-2')), this.on('node-2').said(watches('node-1'))])
   }
 
   on(node: NodeName): ClusterProgram {
     const speaker = this.#speakers.get(node)
-    assert.ok(speaker, `there was no speaker on ${node}`)
+    assert.ok(speaker, `no speaker was started on ${node}`)
     return speaker
   }
 
@@ -124,7 +130,10 @@ export class RingScene {
     return this.#runDirectories.get(node) ?? ''
   }
 
-  /** A Service as a controller leaves it, whose address is the first free one of the pool that a node answers for while it can. */
+  /**
+   * Creates a Service and assigns it, in place of the controller, the first free pool address for which `node` wins the
+   * election. Returns the address.
+   */
   async serve(name: string, node: NodeName): Promise<string> {
     const { client } = this.server
     const all = Array.from({ length: 200 }, (_, at) => `192.0.2.${at + 1}`)
@@ -137,7 +146,7 @@ export class RingScene {
     return address
   }
 
-  /** Resolves with the one ServiceL2Status of a Service when it names the node. */
+  /** Waits until the Service has exactly one ServiceL2Status, for this node, and returns it. */
   async statusNames(name: string, node: NodeName): Promise<Manifest | undefined> {
     const found = await observedAll(this.server.client, `${STATUSES}?labelSelector=metallb.io/service-name%3D${name}`, {
       holds: (all) => [...all.values()].map((one) => String(fieldAt(one, 'status', 'node'))).join() === node,
@@ -147,7 +156,7 @@ export class RingScene {
   }
 }
 
-/** Whether a line of a speaker's log says that it and another watch each other. */
+/** Returns a predicate for the log line that reports the BFD mesh session with this node as up. */
 function watches(name: string): (line: LogLine) => boolean {
   return ({ event, node }) => event === 'watchUp' && node === name
 }

@@ -3,10 +3,10 @@ import { test } from 'node:test'
 import { runTestsWithHosts } from './with-hosts.ts'
 
 const CASES = {
-  'speaker-ring-cases.ts': 'speakers that are a ring, with a real API server and real wires',
-  'drain-cases.ts': 'a node is drained with kubectl',
+  'speaker-ring-cases.ts': 'speakers form a memberlist and fail over on real links, with and without the API server',
+  'drain-cases.ts': 'the kubectl plugin drains, undrains and fails back a node',
 }
 
 for (const [file, what] of Object.entries(CASES)) {
-  test(`${what} (${file}, in namespaces)`, () => runTestsWithHosts(file))
+  test(`${what} (${file})`, () => runTestsWithHosts(file))
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** In a network namespace of their own: the speaker answers ARP on its interfaces. */
+/** Runs the speaker tests in a dedicated network namespace, because the speaker replies to ARP on its interfaces. */
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 
-test('the speaker with a real API server and a real wire (speaker-cases.ts, in a network namespace)', () =>
+test('the speaker announces over layer 2 and reports its status, also through API server outages', () =>
   runTestsInNamespace(join(import.meta.dirname, 'speaker-cases.ts')))

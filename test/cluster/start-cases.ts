@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a controller's start may wait for, and what not: others wait for it to be ready, the API server among them. */
+/**
+ * Tests what a starting controller may and may not wait for. Others depend on its readiness, including the API server.
+ */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { afterEach, before as setUp, after as tearDown, test } from 'node:test'
@@ -20,9 +22,9 @@ const SECRETS = '/api/v1/namespaces/metallb-system/secrets'
 const OURS = '/apis/metallb.io/v1beta1/namespaces/metallb-system'
 const EVENTS = '/api/v1/namespaces/metallb-system/events'
 const PEERS = '/apis/metallb.io/v1beta2/namespaces/metallb-system/bgppeers'
-/** A controller that may lead asks for a free Lease at once, and again after 2 s. */
+/** A controller that may lead tries to acquire a free Lease at once, and again after 2 s. */
 const LEASE_ASKED_MS = 2500
-/** The longest pause between two attempts at a list, and the list. */
+/** The maximum backoff between two list attempts, plus the time for the list itself. */
 const LISTED_AGAIN_MS = 35_000
 const rights = installation('rights')
 
@@ -52,14 +54,14 @@ async function start(...args: readonly string[]): Promise<ControllerPod> {
   return pod
 }
 
-/** As the cluster does it: the webhooks' Service leads to a Pod once it says that it is ready. */
+/** Waits until the Pod is ready and then adds it to the endpoints of the webhook Service, as Kubernetes would. */
 async function ready(pod: ControllerPod): Promise<void> {
   const isReady = async () => (await pod.readyStatus()) === 200 || undefined
-  await until(isReady, () => `it does not become ready; ${pod.program.lastWords()}`, 30_000)
+  await until(isReady, () => `the Pod does not become ready; ${pod.program.lastWords()}`, 30_000)
   await leadTo(client, [pod])
 }
 
-/** The definition of BGPPeers as in clusters of old, where v1beta1 is what is stored. */
+/** Builds the BGPPeer CRD of older clusters, whose storage version is v1beta1. */
 function crdOfOld(): Manifest {
   const [crd] = readManifests(join(CRDS, 'bgppeers.metallb.io.yaml'))
   const versions = fieldAt(crd, 'spec', 'versions')
@@ -68,13 +70,17 @@ function crdOfOld(): Manifest {
   return { ...crd, spec: { ...Object(crd['spec']), versions: stored } }
 }
 
-test('a BGPPeer that is stored as v1beta1 can be read by nobody before a controller is ready, and one becomes ready', async () => {
+test('the controller becomes ready although a BGPPeer stored as v1beta1 is unreadable until its conversion webhook is up', async () => {
   let answer: unknown
   const isUnreadable = async () => {
     answer = (await client.send('GET', PEERS)).body
     return String(fieldAt(answer, 'message')).includes('conversion webhook') || undefined
   }
-  await until(isUnreadable, () => `it can be read without us: ${JSON.stringify(answer)}`, 30_000)
+  await until(
+    isUnreadable,
+    () => `the BGPPeer is readable without the conversion webhook: ${JSON.stringify(answer)}`,
+    30_000,
+  )
   const pod = await start()
   await ready(pod)
   await pod.program.said('leading', LISTED_AGAIN_MS)
@@ -82,7 +88,7 @@ test('a BGPPeer that is stored as v1beta1 can be read by nobody before a control
   await client.request('DELETE', `${PEERS}/old`)
 })
 
-test('what is applied with the installation, before a controller runs, is taken up; what clashes says so itself', async () => {
+test('the controller picks up objects that were applied before it started, and records an event on a conflicting pool', async () => {
   const advertisement = metallb('L2Advertisement', 'lan', {})
   await apply(client, [pool('lan', '198.51.100.1-198.51.100.9'), advertisement, service('first')])
   await ready(await start())
@@ -94,7 +100,7 @@ test('what is applied with the installation, before a controller runs, is taken 
   const selector = encodeURIComponent(`involvedObject.uid=${metadata.uid}`)
   const events = await observedAll(client, `${EVENTS}?fieldSelector=${selector}`, {
     holds: (all) => all.size > 0,
-    what: 'an event of the pool that clashes',
+    what: 'the conflicting pool has an event',
   })
   const [event] = events.values()
   assert.deepEqual([events.size, fieldAt(event, 'reason')], [1, 'heldBack'])
@@ -109,7 +115,7 @@ function mayCreateSecret(rule: unknown): boolean {
   return String(fieldAt(rule, 'resources')) === 'secrets' && String(fieldAt(rule, 'verbs')).includes('create')
 }
 
-test('without the right to make the Secret of the member list, or to read its owner, all else goes on', async () => {
+test('the controller becomes ready and leads without permission to create the memberlist Secret or read its owner', async () => {
   const narrowed = rights.filter(({ kind, metadata }) => kind === 'Role' && metadata.name === 'controller')
   for (const role of narrowed) {
     const rules = fieldAt(role, 'rules')
@@ -123,17 +129,17 @@ test('without the right to make the Secret of the member list, or to read its ow
   await pod.program.said('leading')
   await apply(client, narrowed)
   const place = { path: SECRETS, name: 'memberlist' }
-  const secret = await observed(client, place, (it) => it !== undefined, 'the Secret is made once it may be')
+  const secret = await observed(client, place, (it) => it !== undefined, 'the Secret is created once that is permitted')
   assert.equal(fieldAt(secret, 'metadata', 'ownerReferences'), undefined)
   await pod.program.said('created the Secret of the member list')
   const warnings = pod.program.lines.filter(({ level, msg }) => level === 'warn' && msg.includes('Deployment renamed'))
   assert.equal(warnings.length, 1)
 })
 
-test('--webhook-mode=onlywebhook: it becomes ready, leaves the Lease to others, and gives no address', async () => {
+test('with --webhook-mode=onlywebhook the controller becomes ready but acquires no Lease and assigns no address', async () => {
   const pod = await start('--webhook-mode=onlywebhook')
   await ready(pod)
-  await pod.program.said('ready') // all objects are at hand: another one would lead now
+  await pod.program.said('ready') // All caches are synced, so a normal controller would become leader now.
   await apply(client, [pool('a', '192.0.2.1-192.0.2.9')])
   await client.create(service('web'))
   await sleep(LEASE_ASKED_MS)
@@ -160,11 +166,11 @@ function warnsOfPools({ level, msg }: LogLine): boolean {
   return level === 'warn' && msg.includes('IPAddressPool')
 }
 
-test('a cluster that still knows AddressPools is told once that nobody reads them, and what to do', async () => {
+test('the controller warns once that the obsolete AddressPool CRD is ignored, and what to use instead', async () => {
   const before = await start()
   await before.program.said('leading')
   await before.stop()
-  assert.equal(before.program.lines.some(warnsOfPools), false, 'there are none yet')
+  assert.equal(before.program.lines.some(warnsOfPools), false, 'the AddressPool CRD does not exist yet')
   await apply(client, [crdOfAddressPools])
   const pod = await start()
   const { msg } = await pod.program.said(warnsOfPools)

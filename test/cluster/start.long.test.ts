@@ -3,5 +3,5 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 
-test('what a controller waits for when it starts (start-cases.ts, in a network namespace)', () =>
+test('the controller becomes ready without waiting for anything that depends on its readiness', () =>
   runTestsInNamespace(join(import.meta.dirname, 'start-cases.ts')))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a stolen cluster can do to one that reads it. Run by fleet-controller.test.ts, which has that one. */
+/**
+ * Tests what a compromised cluster can do to a cluster that reads from it. fleet-controller.test.ts runs these tests
+ * and provides the victim cluster.
+ */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer, type Server, type ServerResponse } from 'node:http'
@@ -19,22 +22,22 @@ const SERVICES = '/api/v1/namespaces/default/services'
 
 type Victim = Readonly<{
   server: ApiServer
-  /** Where its node ports answer. */
+  /** Address on which the cluster's node ports are reachable. */
   node: string
-  /** What the GlobalService `victim` asks for. */
+  /** Address that the GlobalService `victim` requests. */
   address: string
-  /** Its fleet controller. */
+  /** The cluster's fleet controller process. */
   program: ClusterProgram
   /** Starts the Service `web`, which is behind the balancer. */
   web(): Promise<Readonly<{ server: Server }>>
-  /** Waits until clients of the balancer get this answer. */
+  /** Waits until clients of the balancer get this response. */
   arrive(expected: string): Promise<void>
 }>
 
-/** Of the Service `kubernetes`. */
+/** Cluster IP of the Service `kubernetes`. */
 const WITHIN = '10.96.0.1'
 
-/** A GlobalService of this cluster and the stolen one, which says this about it. */
+/** Builds a GlobalService whose members are the victim and the compromised cluster. */
 function globalService(spec: object, name = 'victim'): Manifest {
   const metadata = { name, namespace: 'default' }
   const clusters = [{ name: 'a' }, { name: 'evil' }]
@@ -54,13 +57,13 @@ function lies({ metadata, spec }: Manifest, status: object): object {
 
 const member = (cluster: string, health: string) => ({ cluster, health, addresses: ['127.0.0.9', '169.254.1.1'] })
 
-/** Whether the status says that `a` has seen itself up. */
+/** Reports whether the status shows that cluster `a` has probed itself as up. */
 function knows(one: Manifest | undefined): boolean {
   const found = [fieldAt(one, 'status', 'members')].flat()
   return found.some((each) => fieldAt(each, 'cluster') === 'a' && fieldAt(each, 'health') === 'Up')
 }
 
-/** GlobalServices without end, each of them long. */
+/** Streams an endless list of large GlobalServices. */
 function answerEndlessly(url: string, response: ServerResponse): void {
   if (url.includes('limit=1')) return void response.end('{"metadata":{"resourceVersion":"9"},"items":[]}')
   let count = 0
@@ -75,9 +78,9 @@ function answerEndlessly(url: string, response: ServerResponse): void {
   send()
 }
 
-/** Defines the tests. */
+/** Registers the tests of a compromised remote cluster against the given victim. */
 export function testStolenCluster(victim: () => Victim): void {
-  test('a stolen cluster says that ours is down and has a place for clients: neither counts', async () => {
+  test('the fleet controller ignores a compromised cluster that reports the local cluster as down and publishes forbidden addresses', async () => {
     const { server, node, address } = victim()
     const { client } = server
     const evil = new StolenCluster()
@@ -100,7 +103,7 @@ export function testStolenCluster(victim: () => Victim): void {
           ranks.add(one?.metadata.annotations?.['fleet.metallb.io/rank'])
           return isOver && ranks.size > 1
         },
-        'the rank',
+        'the rank annotation is set',
       )
       await evil.counts()
       await client.create(globalService({ address }))
@@ -121,7 +124,7 @@ export function testStolenCluster(victim: () => Victim): void {
       evil.close()
     }
   })
-  test('the balancer leads nobody to where a stolen cluster says that it is', async () => {
+  test('the balancer sends no client to a cluster-internal address that a compromised cluster publishes', async () => {
     const { server, web, arrive } = victim()
     const { client } = server
     const evil = new StolenCluster()
@@ -135,7 +138,7 @@ export function testStolenCluster(victim: () => Victim): void {
       await arrive('a 200')
       const refused = (one: Manifest | undefined) =>
         JSON.stringify(one).includes(`cluster evil names ${WITHIN}, which is`)
-      await observed(client, { path: GLOBAL, name: 'web' }, refused, 'the address is refused')
+      await observed(client, { path: GLOBAL, name: 'web' }, refused, 'the address is rejected')
       await arrive('a 200')
     } finally {
       await client.delete(object)
@@ -145,7 +148,7 @@ export function testStolenCluster(victim: () => Victim): void {
     }
   })
 
-  test('a stolen cluster that answers without end fills no memory', async () => {
+  test('the fleet controller aborts an endless response from a compromised cluster with bounded memory', async () => {
     const { server, program } = victim()
     const evil = new StolenCluster()
     let isCut = false
@@ -161,7 +164,7 @@ export function testStolenCluster(victim: () => Victim): void {
       await server.client.apply(evil.secret)
       await until(
         () => isCut || undefined,
-        () => `it goes on reading, and has ${program.workingSetMb()} MB`,
+        () => `it keeps reading and uses ${program.workingSetMb()} MB`,
         30_000,
       )
       const more = program.workingSetMb() - before

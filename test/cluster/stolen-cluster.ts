@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The API server of a cluster that an attacker has: it answers what a test wants, to whoever has its Secret. */
+/**
+ * Fakes the API server of a cluster that an attacker controls. It sends responses of the test's choosing to any client
+ * that has its Secret.
+ */
 import { once } from 'node:events'
 import { createServer, type ServerResponse } from 'node:http'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
@@ -11,18 +14,20 @@ type Answer = (url: string, response: ServerResponse) => void
 export class StolenCluster {
   readonly name = 'evil'
   readonly #server = createServer(({ url = '' }, response) => this.#answer(url, response))
-  /** How often its Lease was read. */
+  /** Number of times that its Lease was read. */
   #readings = 0
-  /** What its GlobalServices are. */
+  /** The GlobalServices that it returns. */
   globalServices: readonly object[] = []
-  /** Answers in place of the usual lists and watches. */
+  /** If set, handles list and watch requests instead of the default handler. */
   attack: Answer | null = null
 
   async open(): Promise<void> {
     await once(this.#server.listen(0, '127.0.0.1'), 'listening')
   }
 
-  /** Waits until what it says counts: its Lease was renewed, and its objects were read. */
+  /**
+   * Waits until the victim takes this cluster's status into account, having seen Lease renewals and read its objects.
+   */
   async counts(): Promise<void> {
     await until(
       () => this.#readings > 4 || undefined,
@@ -36,7 +41,7 @@ export class StolenCluster {
     this.#server.close()
   }
 
-  /** As our administrator applies it. */
+  /** The cluster Secret that the victim's administrator would apply. */
   get secret(): Manifest {
     const { name } = this
     const address = this.#server.address()

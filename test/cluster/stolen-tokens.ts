@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the token of a controller or of a fleet controller allows whoever has stolen it, on a cluster with our manifests. */
+/**
+ * Tests what an attacker can do with the stolen token of a controller or fleet controller, in a cluster with the
+ * install manifests.
+ */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -34,7 +37,7 @@ const peers = (what: string, clientConfig: object, others: object = {}): Attempt
   return [what, 'controller', 'PATCH', PEERS, body]
 }
 const address = (ip: string, thief: Thief = 'controller'): Attempt => {
-  return [`the address ${ip}`, thief, 'PATCH', STATUS, { status: { loadBalancer: { ingress: [{ ip }] } } }]
+  return [`assigning the address ${ip}`, thief, 'PATCH', STATUS, { status: { loadBalancer: { ingress: [{ ip }] } } }]
 }
 const secret = (name: string, type: string, metadata: object = {}): object => {
   return { apiVersion: 'v1', kind: 'Secret', type, metadata: { name, ...metadata } }
@@ -53,7 +56,7 @@ const RELEASE = { labels: { owner: 'helm', name: 'metallb', status: 'deployed', 
 const CLUSTER = { labels: { 'fleet.metallb.io/cluster': 'x' } }
 const PASSWORDS = 'metallb-bgp-passwords'
 const TOKEN: Attempt = [
-  'the token of another account',
+  'requesting the token of another service account',
   'controller',
   'POST',
   SECRETS,
@@ -62,29 +65,35 @@ const TOKEN: Attempt = [
   }),
 ]
 
-/** Each must be refused. */
+/** Attacks that the admission policy must deny. */
 const ATTACKS: readonly Attempt[] = [
-  webhooks('every Secret is sent to a webhook', jsonPatch('replace', '/webhooks/0/rules/0/apiGroups', ['*'])),
+  webhooks('sending every Secret to a webhook', jsonPatch('replace', '/webhooks/0/rules/0/apiGroups', ['*'])),
   webhooks(
-    'a webhook leads elsewhere',
+    'pointing a webhook to an external URL',
     jsonPatch('replace', '/webhooks/0/clientConfig', { url: 'https://127.0.0.1/' }),
   ),
-  webhooks('a webhook leads to another Service', jsonPatch('add', '/webhooks/0/clientConfig/service/name', 'x')),
-  webhooks('a webhook is called for all namespaces', jsonPatch('remove', '/webhooks/7/matchConditions')),
-  webhooks('a webhook blocks what it is called for', jsonPatch('replace', '/webhooks/6/failurePolicy', 'Fail')),
-  webhooks('one more webhook', [
+  webhooks('pointing a webhook to another Service', jsonPatch('add', '/webhooks/0/clientConfig/service/name', 'x')),
+  webhooks('widening a webhook to all namespaces', jsonPatch('remove', '/webhooks/7/matchConditions')),
+  webhooks('making a webhook fail closed', jsonPatch('replace', '/webhooks/6/failurePolicy', 'Fail')),
+  webhooks('adding a webhook', [
     ...jsonPatch('add', '/webhooks/-', { name: 'a.b.c', sideEffects: 'None', admissionReviewVersions: ['v1'] }),
     { op: 'copy', from: '/webhooks/0/clientConfig', path: '/webhooks/8/clientConfig' },
   ]),
-  webhooks('another webhook in place of one', jsonPatch('replace', '/webhooks/0/name', 'a.b.c')),
-  webhooks('one webhook less', jsonPatch('remove', '/webhooks/0')),
-  webhooks('no webhook', jsonPatch('remove', '/webhooks')),
-  webhooks('Kubernetes deletes the webhooks with their owner', { metadata: NOBODY }),
-  peers('BGPPeers are converted elsewhere', { service: null, url: 'https://127.0.0.1/' }),
-  peers('BGPPeers are converted by another Service', { service: { namespace: 'default' } }),
-  peers('BGPPeers are converted at another path', { service: { path: '/x' } }),
-  peers('a kind gets other names', {}, { names: { shortNames: ['po'] } }),
-  ['Kubernetes deletes all BGPPeers', 'controller', 'PATCH', PEERS, { metadata: NOBODY }],
+  webhooks('replacing a webhook by another one', jsonPatch('replace', '/webhooks/0/name', 'a.b.c')),
+  webhooks('removing one webhook', jsonPatch('remove', '/webhooks/0')),
+  webhooks('removing all webhooks', jsonPatch('remove', '/webhooks')),
+  webhooks('getting the webhooks garbage-collected through a dangling owner', { metadata: NOBODY }),
+  peers('pointing BGPPeer conversion to an external URL', { service: null, url: 'https://127.0.0.1/' }),
+  peers('pointing BGPPeer conversion to another Service', { service: { namespace: 'default' } }),
+  peers('changing the path of BGPPeer conversion', { service: { path: '/x' } }),
+  peers('changing the names of a CRD', {}, { names: { shortNames: ['po'] } }),
+  [
+    'getting the BGPPeer CRD garbage-collected through a dangling owner',
+    'controller',
+    'PATCH',
+    PEERS,
+    { metadata: NOBODY },
+  ],
   ...['127.0.0.1', '127.000.000.001', '::1', '0:0:0:0:0:0:0:1', '::ffff:127.0.0.1', '::ffff:7f00:1', '::127.0.0.1'].map(
     (ip) => address(ip),
   ),
@@ -93,13 +102,19 @@ const ATTACKS: readonly Attempt[] = [
   ...['100.100.100.200', '168.63.129.16', '192.0.0.192', '240.0.0.1', '168.063.129.016'].map((ip) => address(ip)),
   ...['fd00:ec2::254', 'FD00:0EC2:0:0:0:0:0:254', 'fd20:ce::0:254', 'fd20:ce::0.0.2.84'].map((ip) => address(ip)),
   ...['64:ff9b::a9fe:a9fe', '2002:7f00:1::1', '2001:0:53aa:64c::80ff:fffe'].map((ip) => address(ip)),
-  ['a hostname', 'controller', 'PATCH', STATUS, { status: { loadBalancer: { ingress: [{ hostname: 'a.b' }] } } }],
+  [
+    'assigning a hostname to a Service',
+    'controller',
+    'PATCH',
+    STATUS,
+    { status: { loadBalancer: { ingress: [{ hostname: 'a.b' }] } } },
+  ],
   address('192.0.2.7', 'fleet'),
   ...(['controller', 'fleet'] as const).flatMap((thief): Attempt[] => [
-    [`Kubernetes deletes a Service for the ${thief}`, thief, 'PATCH', STATUS, { metadata: NOBODY }],
-    [`a Service gets a label from the ${thief}`, thief, 'PATCH', STATUS, { metadata: { labels: { a: 'b' } } }],
+    [`getting a Service garbage-collected as the ${thief}`, thief, 'PATCH', STATUS, { metadata: NOBODY }],
+    [`labelling a Service as the ${thief}`, thief, 'PATCH', STATUS, { metadata: { labels: { a: 'b' } } }],
     [
-      `a Service gets an annotation from the ${thief}`,
+      `setting an arbitrary Service annotation as the ${thief}`,
       thief,
       'PATCH',
       STATUS,
@@ -107,47 +122,101 @@ const ATTACKS: readonly Attempt[] = [
     ],
   ]),
   TOKEN,
-  ['a Secret that Helm or we would believe in', 'controller', 'POST', SECRETS, secret('x', 'Opaque', RELEASE)],
-  ['a release of Helm with a name of ours', 'controller', 'POST', SECRETS, secret(PASSWORDS, 'Opaque', RELEASE)],
-  ['one more cluster with a name of ours', 'controller', 'POST', SECRETS, secret(PASSWORDS, 'Opaque', CLUSTER)],
-  ['the same with one of our Secrets', 'controller', 'PATCH', `${SECRETS}/metallb-webhook-cert`, { metadata: RELEASE }],
-  ['a change of the configuration', 'controller', 'POST', COMMUNITIES, community],
-  ['a reservation', 'controller', 'POST', RESERVATIONS, reservation('x', DOOR)],
-  ['a note with a spec', 'controller', 'POST', RESERVATIONS, reservation('service.a.b', DOOR)],
-  ['a move', 'controller', 'PATCH', `${RESERVATIONS}/door`, { spec: { service: 'a/b' } }],
-  ['one reservation less', 'controller', 'DELETE', `${RESERVATIONS}/door`, {}],
+  [
+    'creating an arbitrary Secret that looks like a Helm release',
+    'controller',
+    'POST',
+    SECRETS,
+    secret('x', 'Opaque', RELEASE),
+  ],
+  [
+    'creating a Helm release Secret under an allowed name',
+    'controller',
+    'POST',
+    SECRETS,
+    secret(PASSWORDS, 'Opaque', RELEASE),
+  ],
+  [
+    'creating a fleet cluster Secret under an allowed name',
+    'controller',
+    'POST',
+    SECRETS,
+    secret(PASSWORDS, 'Opaque', CLUSTER),
+  ],
+  [
+    'labelling an existing MetalLB Secret as a Helm release',
+    'controller',
+    'PATCH',
+    `${SECRETS}/metallb-webhook-cert`,
+    { metadata: RELEASE },
+  ],
+  ['creating a configuration object', 'controller', 'POST', COMMUNITIES, community],
+  ['creating an AddressReservation', 'controller', 'POST', RESERVATIONS, reservation('x', DOOR)],
+  ['creating a retention record with a spec', 'controller', 'POST', RESERVATIONS, reservation('service.a.b', DOOR)],
+  [
+    'changing the Service of an AddressReservation',
+    'controller',
+    'PATCH',
+    `${RESERVATIONS}/door`,
+    { spec: { service: 'a/b' } },
+  ],
+  ['deleting an AddressReservation', 'controller', 'DELETE', `${RESERVATIONS}/door`, {}],
 ]
 
-/** Some that would outlive the stolen token. */
+/** Attacks whose effects would outlive the stolen token. */
 const LASTING: readonly Attempt[] = [
-  webhooks('every Secret is sent to a server of the thief', [
+  webhooks("sending every Secret to the attacker's server", [
     ...jsonPatch('replace', '/webhooks/0/rules/0', EVERYTHING),
     ...jsonPatch('replace', '/webhooks/0/clientConfig', { url: 'https://127.0.0.1/' }),
     ...jsonPatch('replace', '/webhooks/0/failurePolicy', 'Ignore'),
   ]),
-  peers('BGPPeers are converted there', { service: null, url: 'https://127.0.0.1/' }),
-  ['the next start has other pools', 'controller', 'PATCH', `${CONFIG_MAPS}/${LAST_VALID}`, { data: { a: 'b' } }],
+  peers("pointing BGPPeer conversion to the attacker's server", { service: null, url: 'https://127.0.0.1/' }),
+  [
+    'changing the stored last valid configuration',
+    'controller',
+    'PATCH',
+    `${CONFIG_MAPS}/${LAST_VALID}`,
+    { data: { a: 'b' } },
+  ],
 ]
 
-/** What the programs do; the other tests of this folder have the programs themselves. */
+/** Requests that the components need to make. The other tests in this directory run the components themselves. */
 const WORK: readonly Attempt[] = [
-  webhooks('a path', jsonPatch('add', '/webhooks/6/clientConfig/service/path', '/x')),
+  webhooks('setting the path of a webhook', jsonPatch('add', '/webhooks/6/clientConfig/service/path', '/x')),
   address('192.0.2.7'),
   address('2001:db8::7'),
-  ['the pool of an address', 'controller', 'PATCH', STATUS, annotated('metallb.io/ip-allocated-from-pool')],
-  ['the rank of a cluster', 'fleet', 'PATCH', STATUS, annotated('fleet.metallb.io/rank')],
-  ['a Secret', 'controller', 'POST', SECRETS, secret(PASSWORDS, 'Opaque', { labels: { app: 'metallb' } })],
-  ['a trial', 'controller', 'POST', `${COMMUNITIES}?dryRun=All`, community],
-  ['who has a reservation', 'controller', 'PATCH', `${RESERVATIONS}/door`, { status: { service: 'a/b' } }],
-  ['a note', 'controller', 'POST', RESERVATIONS, reservation('service.a.b', { status: { state: 'Kept' } })],
-  ['one note less', 'controller', 'DELETE', `${RESERVATIONS}/service.a.b`, {}],
+  ['annotating a Service with its pool', 'controller', 'PATCH', STATUS, annotated('metallb.io/ip-allocated-from-pool')],
+  ["annotating a Service with the cluster's rank", 'fleet', 'PATCH', STATUS, annotated('fleet.metallb.io/rank')],
+  [
+    'creating the BGP passwords Secret',
+    'controller',
+    'POST',
+    SECRETS,
+    secret(PASSWORDS, 'Opaque', { labels: { app: 'metallb' } }),
+  ],
+  ['creating a configuration object as a dry run', 'controller', 'POST', `${COMMUNITIES}?dryRun=All`, community],
+  [
+    'updating the status of an AddressReservation',
+    'controller',
+    'PATCH',
+    `${RESERVATIONS}/door`,
+    { status: { service: 'a/b' } },
+  ],
+  [
+    'creating a retention record',
+    'controller',
+    'POST',
+    RESERVATIONS,
+    reservation('service.a.b', { status: { state: 'Kept' } }),
+  ],
+  ['deleting a retention record', 'controller', 'DELETE', `${RESERVATIONS}/service.a.b`, {}],
 ]
 
 function annotated(key: string): object {
   return { metadata: { annotations: { [key]: 'x' } } }
 }
 
-/** Tests on a cluster that has the manifests, also those of the fleet controller. */
+/** Registers the stolen-token tests. The cluster needs the install manifests and those of the fleet controller. */
 export function testStolenTokens(server: () => ApiServer): void {
   const attempt = async ([, thief, method, path, body]: Attempt) => {
     const type = method !== 'PATCH' ? 'json' : `${Array.isArray(body) ? 'json-patch' : 'merge-patch'}+json`
@@ -163,7 +232,7 @@ export function testStolenTokens(server: () => ApiServer): void {
   }
   let before: unknown
 
-  test('there is a Service to steal, and the API server knows the guard', async () => {
+  test('the guard admission policy becomes active after installation', async () => {
     before = await configuration()
     await server().client.create(service('victim'))
     await server().client.create(reservation('door', DOOR))
@@ -175,7 +244,7 @@ export function testStolenTokens(server: () => ApiServer): void {
   })
 
   for (const attack of ATTACKS) {
-    test(`a stolen token does not help: ${attack[0]}`, async () => {
+    test(`the guard admission policy prevents a stolen token from ${attack[0]}`, async () => {
       const { status, body } = await attempt(attack)
       assert.deepEqual([status, fieldAt(body, 'reason')], [403, 'Forbidden'], String(fieldAt(body, 'message')))
       assert.match(
@@ -185,7 +254,7 @@ export function testStolenTokens(server: () => ApiServer): void {
     })
   }
 
-  test('the guard lets the controller keep a forbidden address that a Service already has', async () => {
+  test('the guard admission policy lets the controller keep a forbidden address that a Service already has', async () => {
     const status = { loadBalancer: { ingress: [{ ip: '240.0.0.1' }] } }
     await server().client.patchStatus(service('victim'), status)
     const ingress = [...status.loadBalancer.ingress, { ip: '2001:db8::7' }]
@@ -194,18 +263,18 @@ export function testStolenTokens(server: () => ApiServer): void {
   })
 
   for (const work of WORK) {
-    test(`the programs may do their work: ${work[0]}`, async () => {
+    test(`the guard admission policy allows ${work[0]}`, async () => {
       const { status, body } = await attempt(work)
       assert.ok(status < 300, String(fieldAt(body, 'message')))
     })
   }
 
-  test('without the guard, as before Kubernetes 1.30, SECURITY.md removes what a thief has changed', async () => {
+  test("without the guard policy, as before Kubernetes 1.30, the commands in SECURITY.md undo an attacker's changes", async () => {
     const { client, kubeconfig, kubectl } = server()
     await client.request('DELETE', GUARD)
     await until(
       async () => !(await isRefused(TOKEN)) || undefined,
-      () => 'the guard is still there',
+      () => 'the guard policy is still enforced',
       20_000,
     )
     await client.create({
@@ -224,7 +293,7 @@ export function testStolenTokens(server: () => ApiServer): void {
     assert.equal((await client.send('GET', `${CONFIG_MAPS}/${LAST_VALID}`)).status, 404)
   })
 
-  test('who has the standard roles of Kubernetes cannot read the path that only an API server is to know', async () => {
+  test('the default user-facing roles of Kubernetes cannot read the secret webhook path', async () => {
     const { items } = await server().client.list('/apis/rbac.authorization.k8s.io/v1/clusterroles')
     const standard = items.filter(({ metadata }) => metadata.name.startsWith('system:aggregate-to-'))
     assert.equal(standard.length, 3)

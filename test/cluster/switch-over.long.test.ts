@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Objects and Services as MetalLB leaves them, when this controller takes its place: no address changes, and nothing is
- * written that changes nothing.
+ * Tests that this controller takes over the objects and Services that MetalLB leaves behind, without changing any
+ * address and without needless writes.
  */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -32,7 +32,7 @@ type Left = Readonly<{
   annotations?: Record<string, string>
   spec?: object
 }>
-/** Services with the addresses that MetalLB gave them, which ours would not always have chosen. */
+/** Services with addresses that MetalLB assigned, which this allocator would not always have chosen. */
 const LEFT: readonly Left[] = [
   { name: 'plain', pool: 'lan', ips: ['192.0.2.77'] },
   {
@@ -74,14 +74,14 @@ const LEFT: readonly Left[] = [
   { name: 'local', pool: 'lan', ips: ['192.0.2.61'], spec: { externalTrafficPolicy: 'Local' } },
   { name: 'classed', pool: 'lan', ips: ['192.0.2.62'], spec: { loadBalancerClass: 'metallb.io/internal' } },
 ]
-/** Pools as MetalLB counts them. */
+/** Pool counters as MetalLB writes them. */
 const COUNTED: Readonly<Record<string, object>> = {
   lan: { assignedIPv4: 8, availableIPv4: 248, assignedIPv6: 0, availableIPv6: 0 },
   dmz: { assignedIPv4: 2, availableIPv4: 14, assignedIPv6: 0, availableIPv6: 0 },
   both: { assignedIPv4: 1, availableIPv4: 15, assignedIPv6: 1, availableIPv6: 9_223_372_036_854_775_806n },
 }
 const inOurs = (name: string) => ({ name, namespace: 'metallb-system' })
-/** Its speakers are of 0.14.8: they say what they answer for by ARP and ND, and nothing of their routes. */
+/** The speakers are MetalLB 0.14.8, which reports layer 2 announcements but nothing about BGP routes. */
 const SPEAKERS = ['node-1', 'node-2']
 const ROUTED = 'dmz'
 
@@ -141,12 +141,12 @@ async function leavePool(name: string, status: object): Promise<void> {
   })
 }
 
-/** All digits of what a double does not hold. */
+/** Serializes a bigint with all its digits, which a double cannot hold. */
 function asNumber(value: unknown): unknown {
   return typeof value === 'bigint' ? JSON.rawJSON(String(value)) : value
 }
 
-/** A node and the Pod that speaks for it. */
+/** Creates a Node and its MetalLB speaker Pod. */
 async function leaveSpeaker(nodeName: string, address: string): Promise<void> {
   await createNode(server.client, nodeName, { address })
   const labels = { app: 'metallb', component: 'speaker' }
@@ -160,7 +160,7 @@ async function leaveSpeaker(nodeName: string, address: string): Promise<void> {
   await server.client.patchStatus(pod, { phase: 'Running' })
 }
 
-/** What a speaker says of a Service that it answers for. */
+/** Creates the ServiceL2Status that a MetalLB speaker writes for a Service that it announces. */
 async function leaveStatus(name: string): Promise<void> {
   const status = metallb('ServiceL2Status', `l2-${name}`, {})
   const [node = ''] = SPEAKERS
@@ -168,7 +168,10 @@ async function leaveStatus(name: string): Promise<void> {
   await server.client.create({ ...status, metadata: { ...status.metadata, labels } })
 }
 
-/** As MetalLB's controller: PUT on the status subresource, which carries the annotation. */
+/**
+ * Writes a Service as MetalLB's controller does: with a PUT on the status subresource that also sets the pool
+ * annotation.
+ */
 async function leaveService({ name, pool: from, ips, annotations = {}, spec = {} }: Left): Promise<void> {
   const created = await server.client.create(service(name, spec, { annotations }))
   const metadata = { ...created.metadata, annotations: { ...annotations, [POOL_ANNOTATION]: from } }
@@ -181,7 +184,7 @@ async function leaveService({ name, pool: from, ips, annotations = {}, spec = {}
 const versionsOf = (items: readonly Manifest[]) =>
   Object.fromEntries(items.map(({ metadata }) => [metadata.name, metadata.resourceVersion]))
 
-test('Services are taken over as they stand, also when a silence would be said; the configuration is kept for restarts', async () => {
+test('the controller adopts Services from MetalLB without writing them, even if no speaker reports them, and stores the last valid configuration', async () => {
   const collections = [SERVICES, `${METALLB}/configurationstates`]
   const versions = async () => {
     const lists = await Promise.all(collections.map(async (path) => (await server.client.list(path)).items))
@@ -190,9 +193,9 @@ test('Services are taken over as they stand, also when a silence would be said; 
   const found = await versions()
   const since = server.auditEvents().length
   const controller = await start()
-  // After this time the controller looks for a reason why no speaker reports the routed Services. It must find none.
+  // After this delay the controller checks why no speaker reports the BGP Services. It must find no reason.
   await sleep(SILENCE_MS + 3000)
-  // Pools get what `kubectl get` shows of them, which MetalLB does not write.
+  // Pools are patched with the fields for `kubectl get`, which MetalLB does not write.
   const pools = Object.keys(COUNTED).map((name) => `patch ipaddresspools ${name}`)
   const expected = ['patch configmaps metallb-last-valid', ...pools]
   assert.deepEqual(writesSince(server, since).toSorted(), expected.toSorted())
@@ -217,7 +220,7 @@ test('Services are taken over as they stand, also when a silence would be said; 
   assert.equal(await controller.stop(), 0)
 })
 
-test('the next change of a Service brings its condition, in the write that it needs anyway, and says what is deprecated', async () => {
+test('the first change to an adopted Service adds its condition in the same write and reports deprecated annotations', async () => {
   const controller = await start()
   const since = server.auditEvents().length
   await server.client.apply(
@@ -234,7 +237,7 @@ test('the next change of a Service brings its condition, in the write that it ne
   assert.equal(await controller.stop(), 0)
 })
 
-test('what the guide exports before the switch shows `check` what would stand in the way, and nothing that would not', async () => {
+test("the migration guide's export lets check report real blockers and no false ones", async () => {
   const fields = { myASN: 64500, peerASN: 64501, peerAddress: '10.0.0.2', passwordSecret: { name: 'tor-password' } }
   await apply(server.client, [
     { apiVersion: 'v1', kind: 'ConfigMap', metadata: inOurs('bgpextras'), data: { extras: 'ip forwarding' } },
@@ -256,5 +259,5 @@ test('what the guide exports before the switch shows `check` what would stand in
   const { stdout, stderr } = spawnSync('bash', ['-c', block], { cwd, env, encoding: 'utf8' })
   assert.match(stdout, /: error: ConfigMap bgpextras .*\[bgpExtrasUnsupported\]/, stderr)
   assert.doesNotMatch(stdout, /unknownSecret/)
-  assert.match(stdout, /192\.0\.2\.77/, 'simulate has seen the Services')
+  assert.match(stdout, /192\.0\.2\.77/, 'the output shows that the Services were read')
 })

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Pools with addresses that the router, the name server, a printer or the Pods have: two nodes, a controller with its
- * webhooks, and real links. The tests are one story. taken.long.test.ts runs this file in namespaces.
+ * Tests pools that contain addresses of the gateway, the name server, a printer or the Pod network, with two nodes, a
+ * controller with webhooks, and real links. The tests run in order. taken.long.test.ts runs this file in network
+ * namespaces.
  */
 
 import assert from 'node:assert/strict'
@@ -53,7 +54,10 @@ after(async () => {
   await scene.close()
 })
 
-/** Only in this mount namespace. Where resolv.conf is a link into /run, which is empty here, it gets its file there. */
+/**
+ * Sets the name server in this mount namespace only. If resolv.conf is a symlink into /run, which is empty here, its
+ * target is created.
+ */
 function useNameServer(): void {
   const isThere = existsSync('/etc/resolv.conf')
   const file = isThere
@@ -65,7 +69,7 @@ function useNameServer(): void {
   if (isThere) execFileSync('mount', ['--bind', file, '/etc/resolv.conf'])
 }
 
-/** Runs a command as an administrator would. Returns all that it prints. */
+/** Runs a shell command as an administrator would. Returns its stdout and stderr. */
 function typed(command: string, input?: Manifest): string {
   const PATH = [dirname(scene.server.kubectl), process.env['PATH']].join(delimiter)
   const env = { ...process.env, PATH, KUBECONFIG: scene.server.kubeconfig }
@@ -76,19 +80,24 @@ function typed(command: string, input?: Manifest): string {
 const ours = (question: string) => `${LAUNCHER} ${question} -o json --run-dir ${RUN}`
 const asked = (question: string): unknown => JSON.parse(typed(ours(question)))
 
-/** Repeats a command until it prints this: the controller hears of a change a moment after the test. */
+/** Repeats a command until its output matches, because the controller sees a change slightly later than the test. */
 async function prints(command: string, expected: RegExp, input?: Manifest): Promise<void> {
   let said = ''
   const look = () => {
     said = typed(command, input)
     return expected.test(said) || undefined
   }
-  await until(look, () => `${command} is to print ${expected}, and printed: ${said}`, 30_000)
+  await until(look, () => `${command} should print ${expected}, but printed: ${said}`, 30_000)
 }
 
 async function tells(node: string, field: string, expected: unknown): Promise<void> {
   const holds = (state?: Manifest) => !!state && isDeepStrictEqual(fieldAt(state, 'status', field), expected)
-  await observed(scene.server.client, { path: STATES, name: `speaker-${node}` }, holds, `${node} tells its ${field}`)
+  await observed(
+    scene.server.client,
+    { path: STATES, name: `speaker-${node}` },
+    holds,
+    `${node} reports the expected ${field}`,
+  )
 }
 
 async function addressOf(name: string, except = ''): Promise<unknown> {
@@ -106,12 +115,12 @@ const lan = (own: string) => [
   { prefix: '192.168.1.0/24', nodeAddresses: [own], gateways: [GATEWAY], nameServers: [NAME_SERVER] },
 ]
 
-test('one speaker tells of the network, before there is a pool', async () => {
+test('exactly one speaker reports the node network, even before a pool exists', async () => {
   await tells('node-1', 'networks', lan('192.168.1.11'))
   await tells('node-2', 'networks', undefined)
 })
 
-test('a pool of the whole network gets a Warning with the free ranges', async () => {
+test('the webhook warns about a pool that covers the whole node network and suggests the free ranges', async () => {
   await prints(TRY, /gateway/, pool('lan', '192.168.1.0/24'))
   const said = typed('kubectl apply -f -', pool('lan', '192.168.1.0/24'))
   assert.match(said, /Warning: .*192\.168\.1\.1 is a gateway of the nodes; 192\.168\.1\.2 is a name server/)
@@ -119,13 +128,13 @@ test('a pool of the whole network gets a Warning with the free ranges', async ()
   assert.match(said, /created/)
 })
 
-test('a printer that never speaks is found in advance, and a Service gets the address behind it', async () => {
+test('duplicate address detection finds an idle external host, and the next Service skips its address', async () => {
   await tells('node-1', 'externalHosts', [PRINTER])
   await prints(ours(`explain address ${PRINTER.address}`), /in use by the machine 02:00:00:00:00:03/)
   assert.equal(await created('web', 'lan'), '192.168.1.4')
 })
 
-test('a Service that has the gateway keeps it, and the command of status gives it another address', async () => {
+test("a Service keeps an address that is the gateway's, and the command that status prints gives it another one", async () => {
   await scene.server.client.patchStatus(service('web'), { loadBalancer: { ingress: [{ ip: GATEWAY }] } })
   await prints(ours('status'), /addressTaken/)
   const [row] = listAt(asked('status'), 'services')
@@ -142,14 +151,14 @@ test('a Service that has the gateway keeps it, and the command of status gives i
   assert.equal(await addressOf('web', GATEWAY), '192.168.1.4')
 })
 
-test("a stranger's address is given if there is no other, with a Warning", async () => {
+test('the address of an external host is assigned, with a warning, only when no other address is free', async () => {
   await apply(scene.server.client, [pool('lan', '192.168.1.3-192.168.1.4')])
   await prints(ours('status'), /192\.168\.1\.3-192\.168\.1\.4/)
   assert.equal(await created('last', 'lan'), PRINTER.address)
   await controller.said(({ event, service: key }) => event === 'addressTaken' && key === 'default/last')
 })
 
-test('pools in the networks of Pods and of cluster IPs get a Warning, and no advice to announce them', async () => {
+test('a pool in the Pod or Service network gets a warning, and explain does not suggest announcing it', async () => {
   typed(`kubectl patch node node-1 -p '{"spec":{"podCIDR":"10.244.1.0/24","podCIDRs":["10.244.1.0/24"]}}'`)
   await apply(scene.server.client, [metallb('L2Advertisement', 'lan', { ipAddressPools: ['lan'] })])
   const cidr = typed('kubectl get servicecidr kubernetes -o jsonpath={.spec.cidrs[0]}')
@@ -164,12 +173,12 @@ test('pools in the networks of Pods and of cluster IPs get a Warning, and no adv
   assert.match(JSON.stringify(listAt(asked('status'), 'findings')), /poolOverlapsNetwork/)
 })
 
-test('the next speaker tells of the network when the first one is dead', async () => {
+test('another speaker reports the node network when the reporting speaker dies', async () => {
   await scene.on('node-1').kill()
   await tells('node-2', 'networks', lan('192.168.1.12'))
 })
 
-test("with MetalLB's definition, which lacks the field, the rest of the ConfigurationState is still written", async () => {
+test("the speaker still writes its ConfigurationState with MetalLB's CRD, which has no networks field", async () => {
   const path = '/spec/versions/0/schema/openAPIV3Schema/properties/status/properties/networks'
   const patch = JSON.stringify([{ op: 'remove', path }])
   assert.match(typed(`kubectl patch crd configurationstates.metallb.io --type json -p '${patch}'`), /patched/)

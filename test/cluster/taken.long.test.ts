@@ -2,4 +2,5 @@
 import { test } from 'node:test'
 import { runTestsWithHosts } from './with-hosts.ts'
 
-test('no Service gets a taken address (taken-cases.ts, in namespaces)', () => runTestsWithHosts('taken-cases.ts'))
+test('the controller avoids and reports pool addresses that gateways, name servers and external hosts use', () =>
+  runTestsWithHosts('taken-cases.ts'))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A firewall closes the port of the member list between node-1 and node-2, and then node-3 dies. An administrator looks at
- * events, `status` and `doctor`, and a client asks for the addresses. torn-ring.long.test.ts runs this file in a sandbox.
+ * Blocks the memberlist port between node-1 and node-2, and then kills node-3. Checks events, `status` and `doctor`
+ * while a client sends ARP requests for the addresses. torn-ring.long.test.ts runs this file in a sandbox.
  */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
@@ -62,7 +62,7 @@ after(async () => {
   await scene.close()
 })
 
-/** The addresses that another node than the elected one has answered for since then, or nobody. */
+/** Returns the addresses for which, since `fromMs`, no node or a node other than the elected one has replied. */
 function strays(nodes: readonly (typeof NODES)[number][], fromMs: number): readonly string[] {
   return IPS.filter((ip) => {
     const owner = nodes.find((node) => node === rankingOf({ candidates: nodes, ads: [], ip })[0])
@@ -75,12 +75,12 @@ async function answeredBy(nodes: readonly (typeof NODES)[number][]): Promise<voi
   const left = () => strays(nodes, monotonicMs() - 500)
   await until(
     () => left().length === 0 || undefined,
-    () => `${left().join()} have not one owner`,
+    () => `${left().join()} do not have exactly the elected owner`,
     PATIENCE_MS,
   )
 }
 
-/** Resolves when both Nodes have a Warning with this reason and sentence. */
+/** Waits until both Nodes have a Warning event with this reason whose message starts with this text. */
 async function warned(reason: string, sentence: string): Promise<void> {
   await observedAll(world.client, `/api/v1/events?fieldSelector=reason%3D${reason},type%3DWarning`, {
     holds: (events) => {
@@ -92,7 +92,7 @@ async function warned(reason: string, sentence: string): Promise<void> {
   })
 }
 
-/** Resolves when `metallb COMMAND` prints this; any white space there is one space. */
+/** Repeats `metallb COMMAND` until its output matches. Runs of white space are collapsed to one space. */
 async function prints(command: string, expected: RegExp): Promise<void> {
   const endMs = monotonicMs() + PATIENCE_MS
   for (;;) {
@@ -109,7 +109,7 @@ async function prints(command: string, expected: RegExp): Promise<void> {
   }
 }
 
-test('node-3 relays: an event, doctor and status name the nodes and the port', async (context) => {
+test('events, doctor and status name the nodes and the port when two speakers reach each other only through a third', async (context) => {
   const sentence = 'node-1 and node-2 reach each other only through node-3: open port 7946'
   await scene.host('node-1').run(['nft', '-f', '-'], WALL)
   const closedMs = monotonicMs()
@@ -119,7 +119,7 @@ test('node-3 relays: an event, doctor and status name the nodes and the port', a
   await prints('status', new RegExp(`SPEAKERS .* node-1, node-2 ${sentence}`))
 })
 
-test('node-3 dies: an error everywhere, and each address keeps one owner', async (context) => {
+test('when only BFD connects two speakers, the blocked gossip port is reported as an error and each address keeps one owner', async (context) => {
   const sentence = 'node-1 and node-2 reach each other only by the watch'
   await scene.speaker('node-3').kill()
   const diedMs = monotonicMs()
@@ -129,13 +129,13 @@ test('node-3 dies: an error everywhere, and each address keeps one owner', async
   const fromMs = monotonicMs()
   await prints('doctor', new RegExp(`✗ all speakers reach each other .*${sentence}`))
   await prints('status', new RegExp(`SPEAKERS .* node-1, node-2 ${sentence}`))
-  // A speaker logs this when its member list would have declared the other speaker dead.
+  // A speaker logs this when its memberlist would have declared the other speaker dead.
   for (const node of ENDS) await scene.speaker(node).said(({ event }) => event === 'ringTorn')
-  await sleep(4000) // longer than one answer of the watch counts
+  await sleep(4000) // Wait longer than one BFD mesh response remains valid.
   assert.deepEqual(strays(ENDS, fromMs), [])
 })
 
-test('node-2 dies, too: node-1 answers for all addresses', async () => {
+test('the last speaker takes over all addresses when its peer dies while the gossip port is blocked', async () => {
   await scene.speaker('node-2').kill()
   await scene.speaker('node-1').said(({ event, node }) => event === 'speakerLost' && node === 'node-2')
   await answeredBy(['node-1'])

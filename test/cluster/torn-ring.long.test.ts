@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('port 7946 is closed between two of three nodes (torn-ring-cases.ts, in a sandbox)', async () => {
+test('speakers avoid a split brain and report the problem when port 7946 is blocked between two of three nodes', async () => {
   await runScript([join(import.meta.dirname, 'torn-ring-cases.ts')])
 })

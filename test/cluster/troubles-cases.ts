@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What goes wrong most, as a user meets it who knows only kubectl: each trouble is made, the sentence that kubectl shows is
- * read, and what it says is done. The tests are one story on one cluster. A wrong password and a wrong ASN are in
- * sessions-cases.ts. troubles.long.test.ts runs this file in a namespace.
+ * Tests the most common mistakes from the view of a user who knows only kubectl: each test makes the mistake, reads the
+ * message that kubectl shows, and follows its advice. The tests run in order on one cluster. A wrong password and a
+ * wrong ASN are covered in sessions-cases.ts. troubles.long.test.ts runs this file in a network namespace.
  */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
@@ -38,7 +38,7 @@ after(async () => {
   await world.close()
 })
 
-/** What Kubernetes says of the speakers' DaemonSet where Pod Security forbids them. */
+/** Creates the event that Kubernetes records on the speaker DaemonSet when Pod Security forbids its Pods. */
 async function forbidSpeakers(): Promise<void> {
   const { metadata } = await world.client.get(`/apis/apps/v1/namespaces/${HOME}/daemonsets/speaker`)
   await world.client.create({
@@ -52,38 +52,38 @@ async function forbidSpeakers(): Promise<void> {
   })
 }
 
-/** `kubectl apply` of objects; returns what it says to the user. */
+/** Runs `kubectl apply` with these objects, and returns its exit status and output. */
 async function apply(...items: readonly Manifest[]): Promise<Outcome> {
   return await world.apply(JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))
 }
 
-/** The same, where nothing is refused. */
+/** Runs `kubectl apply` with these objects, asserts that it succeeds, and returns the warnings on stderr. */
 async function applied(...items: readonly Manifest[]): Promise<string> {
   const { status, stderr } = await apply(...items)
   assert.equal(status, 0, stderr)
   return stderr
 }
 
-/** Resolves when `kubectl describe` of the object shows an event with these words; returns the words. */
+/** Waits until `kubectl describe` of the object shows a matching event, and returns the matched text. */
 async function described(kind: 'service' | 'bgppeer', name: string, words: RegExp): Promise<string> {
   const namespace = kind === 'service' ? 'default' : HOME
   const path = `/api/v1/namespaces/${namespace}/events?fieldSelector=involvedObject.name%3D${name}`
   const holds = (all: ReadonlyMap<string, Manifest>) =>
     [...all.values()].some((event) => words.test(String(fieldAt(event, 'message'))))
-  await observedAll(world.client, path, { holds, what: `an event of ${name} says ${words}`, deadlineMs: 60_000 })
+  await observedAll(world.client, path, { holds, what: `an event of ${name} matches ${words}`, deadlineMs: 60_000 })
   const { stdout } = await world.kubectl('-n', namespace, 'describe', kind, name)
   const [found = ''] = words.exec(stdout) ?? []
   assert.notEqual(found, '', stdout)
   return found
 }
 
-/** Runs the command that a sentence names, with the user's kubectl. */
+/** Runs a shell command from an event message with the user's kubectl, and asserts that it succeeds. */
 async function run(command: string): Promise<void> {
   const { status, stderr } = await world.run(['sh', '-c', command])
   assert.equal(status, 0, stderr)
 }
 
-/** Resolves when a node announces the Service, as far as its condition says. */
+/** Waits until the Service's Announced condition is True. */
 async function announced(name: string): Promise<void> {
   await observed(world.client, { path: SERVICES, name }, isAnnounced, `${name} is announced`)
 }
@@ -92,33 +92,33 @@ function isAnnounced(object: Manifest | undefined): boolean {
   return conditionOf(object, 'Announced') === 'True Announced'
 }
 
-/** A Service that asks for the pool `vip` in this annotation. */
+/** Builds a Service that requests the pool `vip` through the given annotation key. */
 function askingIn(annotation: string): Manifest {
   return service('db', {}, { annotations: { [annotation]: 'vip' } })
 }
 
-/** An L2Advertisement of the pool `more`. */
+/** Builds an L2Advertisement for the pool `more` on these interfaces. */
 function advertisedOn(interfaces: readonly string[]): Manifest {
   return metallb('L2Advertisement', 'more', { ipAddressPools: ['more'], interfaces })
 }
 
-/** The Pod that Kubernetes makes of the DaemonSet, once it may. */
+/** Starts the speaker and creates the Pod that Kubernetes would create once Pod Security allows it. */
 async function startSpeaker(): Promise<void> {
   const ring = { METALLB_ML_BIND_ADDR: NODE_ADDRESS, METALLB_ML_LABELS: 'app=metallb,component=speaker' }
   await world.start('speaker', { env: { METALLB_NODE_NAME: NODE, ...ring } }).said('ready')
   const place = { path: `${OURS}/configurationstates`, name: `speaker-${NODE}` }
-  await observed(world.client, place, (state) => state !== undefined, 'the speaker says how it is')
+  await observed(world.client, place, (state) => state !== undefined, 'the speaker writes its ConfigurationState')
   await createPod(world.server, { program: 'speaker', name: 'speaker-a', node: NODE, address: NODE_ADDRESS })
 }
 
-test('no pool', async () => {
+test('kubectl describe explains that no pool exists, and creating one fixes it', async () => {
   await applied(service('web'), endpointSlice('web', [NODE]))
   await described('service', 'web', /no IPAddressPool is configured: create one/)
   await applied(pool('tiny', '192.0.2.1/32'))
   assert.equal(await world.addressOf('web'), '192.0.2.1')
 })
 
-test('a pool that is full, then one more in the wrong namespace', async () => {
+test('kubectl explains an exhausted pool and a pool in the wrong namespace', async () => {
   await applied(service('shop'))
   await described('service', 'shop', /pool tiny is full: 1 of 1 in use/)
   const more = pool('more', '192.0.2.16/28')
@@ -131,7 +131,7 @@ test('a pool that is full, then one more in the wrong namespace', async () => {
   assert.equal(await world.addressOf('shop'), '192.0.2.16')
 })
 
-test('a misspelt annotation', async () => {
+test('kubectl suggests the correct key for a misspelt annotation', async () => {
   await applied(pool('vip', '192.0.2.32/28'))
   const words = /there is no annotation "?metallb.io\/adress-pool"?; did you mean (\S+)\?/
   assert.match(await applied(askingIn('metallb.io/adress-pool')), /did you mean metallb\.io\/address-pool\?/)
@@ -140,7 +140,7 @@ test('a misspelt annotation', async () => {
   await world.holds('db', '192.0.2.32')
 })
 
-test('a deleted pool', async () => {
+test('kubectl warns when a pool in use is deleted, and the Service reports the unknown pool', async () => {
   const { stderr } = await world.kubectl('-n', HOME, 'delete', 'ipaddresspool', 'vip')
   assert.match(stderr, /1 Service loses its address with IPAddressPool vip: default\/db/)
   await described('service', 'db', /unknown pool "vip"/)
@@ -148,7 +148,7 @@ test('a deleted pool', async () => {
   await world.holds('db', '192.0.2.32')
 })
 
-test('no speaker on the only node', async () => {
+test('kubectl describe shows a command that fixes Pod Security forbidding the only speaker', async () => {
   const sentence = await described('service', 'web', /Pod Security forbids the speakers, .*: run kubectl [^(\n]*/)
   await run(sentence.slice(sentence.indexOf('run ') + 4))
   const { metadata } = await world.client.get(`/api/v1/namespaces/${HOME}`)
@@ -156,20 +156,20 @@ test('no speaker on the only node', async () => {
   await startSpeaker()
 })
 
-test('no advertisement', async () => {
+test('kubectl describe explains a missing advertisement, and creating one fixes it', async () => {
   await described('service', 'web', /no L2Advertisement .* its pool tiny; create an L2Advertisement/)
   await applied(metallb('L2Advertisement', 'tiny', { ipAddressPools: ['tiny'] }))
   await announced('web')
 })
 
-test('all nodes are excluded', async () => {
+test('kubectl describe shows a command that fixes the exclusion of all nodes', async () => {
   await world.kubectl('label', 'node', NODE, `${EXCLUDED}=`)
   const sentence = await described('service', 'web', /node-1 carries the label .*: run kubectl [^(\n]*/)
   await run(sentence.slice(sentence.indexOf('run ') + 4))
   await announced('web')
 })
 
-test('no endpoint; an interface that no node has', async () => {
+test('kubectl describe explains a Service without endpoints and an interface that no node has', async () => {
   await applied(advertisedOn(['eth9']), metallb('L2Advertisement', 'vip', { ipAddressPools: ['vip'] }))
   await applied(endpointSlice('shop', [NODE]))
   await described('service', 'db', /has no endpoint that can serve.*; check whether its Pods are ready/)
@@ -178,7 +178,7 @@ test('no endpoint; an interface that no node has', async () => {
   await Promise.all(['db', 'shop'].map(announced))
 })
 
-test('the Secret of a password is missing', async () => {
+test('kubectl explains a missing BGP password Secret, and creating it fixes the session', async () => {
   const peer = { myASN: 64500, peerASN: ROUTER.asn, peerAddress: ROUTER.address, peerPort: ROUTER.port }
   const warned = await applied(
     pool('routed', '203.0.113.0/28'),

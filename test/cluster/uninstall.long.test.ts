@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The installation is taken away under running controllers, in the orders in which people and their tools do it: no
- * Service loses its address by that. A pool that somebody deletes still takes its addresses with it.
+ * Removes the installation while controllers are running, in the orders that users and their tools use. No Service may
+ * lose its address as a result. Deliberately deleting a pool still releases its addresses.
  */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
@@ -20,7 +20,7 @@ const HOME = '/api/v1/namespaces/metallb-system'
 const POOLS = '/apis/metallb.io/v1beta1/namespaces/metallb-system/ipaddresspools'
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f']
 const pools = NAMES.map((name, index) => pool(name, `192.0.2.${16 * index}/28`))
-/** Longer than the first look at anything takes, and than a write. */
+/** Longer than the controller's first check of a deletion plus a write. */
 const QUIET_MS = 1500
 
 let server: ApiServer
@@ -39,7 +39,7 @@ afterEach(async () => {
 })
 after(async () => await server.stop())
 
-/** A leader, another one that waits, and two Services in each pool; answers who holds what. */
+/** Starts a leader and a standby, and creates two Services per pool. Returns the addresses by Service name. */
 async function begin(): Promise<Map<string, string>> {
   running.push(await startLeader(server.kubeconfigFor('controller')))
   const standby = startController(server.kubeconfigFor('controller'))
@@ -52,7 +52,7 @@ async function begin(): Promise<Map<string, string>> {
   return await allServed(server, NAMES.length * 2)
 }
 
-/** Every address that a Service was seen to lose or change while this happened, and for a moment after it. */
+/** Runs `work` and returns every address loss or change that was observed during it and shortly afterwards. */
 async function lossesDuring(work: () => Promise<void>): Promise<string[]> {
   const held = await holdings(server)
   const { metadata } = await server.client.list(SERVICES)
@@ -71,7 +71,10 @@ async function lossesDuring(work: () => Promise<void>): Promise<string[]> {
   return losses
 }
 
-/** What `kubectl delete -k` does; the namespace stays in its end until somebody has emptied it. */
+/**
+ * Runs `kubectl delete -k`. The namespace stays in Terminating until it has been emptied, which this function also
+ * does.
+ */
 async function deleteManifests(): Promise<void> {
   const flags = ['--kubeconfig', server.kubeconfig, '--ignore-not-found', '--wait=false']
   await run([server.kubectl, ...flags, 'delete', '-k', MANIFESTS])
@@ -79,7 +82,10 @@ async function deleteManifests(): Promise<void> {
   await removeCrds(server.client)
 }
 
-/** As the cluster's controller does it, which knows no order. `first` go before all others. */
+/**
+ * Empties and finalizes the namespace like the namespace controller, which deletes in no fixed order. `first` is
+ * deleted first.
+ */
 async function emptyNamespace(first: readonly string[]): Promise<void> {
   await server.client.send('DELETE', HOME)
   const rbac = `/apis/rbac.authorization.k8s.io/v1/namespaces/metallb-system`
@@ -88,7 +94,12 @@ async function emptyNamespace(first: readonly string[]): Promise<void> {
   await sleep(QUIET_MS)
   const object = await server.client.get(HOME)
   await server.client.request('PUT', `${HOME}/finalize`, { body: { ...object, spec: { finalizers: [] } } })
-  await observed(server.client, { path: '/api/v1/namespaces', name: 'metallb-system' }, (one) => !one, 'it is gone')
+  await observed(
+    server.client,
+    { path: '/api/v1/namespaces', name: 'metallb-system' },
+    (one) => !one,
+    'the namespace is deleted',
+  )
 }
 
 async function deleteClusterRights(): Promise<void> {
@@ -97,29 +108,29 @@ async function deleteClusterRights(): Promise<void> {
 }
 
 const WAYS: readonly [name: string, work: () => Promise<void>][] = [
-  ['kubectl delete -k deploy/manifests', deleteManifests],
-  ['once more', deleteManifests],
-  ['and again', deleteManifests],
-  ['the definitions alone, as by the upgrade of an old chart', () => removeCrds(server.client)],
+  ['kubectl delete -k removes the manifests (run 1)', deleteManifests],
+  ['kubectl delete -k removes the manifests (run 2)', deleteManifests],
+  ['kubectl delete -k removes the manifests (run 3)', deleteManifests],
+  ['only the CRDs are deleted, as in the upgrade of an old chart', () => removeCrds(server.client)],
   [
-    'rights first, then the definitions',
+    'the RBAC objects are deleted before the CRDs',
     async () => {
       await deleteClusterRights()
       await removeCrds(server.client)
     },
   ],
-  ['the namespace, pools first', () => emptyNamespace(NAMES.map((name) => `${POOLS}/${name}`))],
-  ['the namespace, pools last', () => emptyNamespace([])],
+  ['the namespace is deleted with its pools first', () => emptyNamespace(NAMES.map((name) => `${POOLS}/${name}`))],
+  ['the namespace is deleted with its pools last', () => emptyNamespace([])],
 ]
 for (const [name, work] of WAYS) {
-  test(`nobody loses an address: ${name}`, async () => {
+  test(`no Service loses its address when ${name}`, async () => {
     const held = await begin()
     assert.deepEqual(await lossesDuring(work), [])
     assert.deepEqual(await holdings(server), held)
   })
 }
 
-test('definitions that are made again, and then their pools one by one, with a controller that was started meanwhile', async () => {
+test('no Service loses its address when the CRDs and then the pools are recreated one by one under a newly started controller', async () => {
   const held = await begin()
   const losses = await lossesDuring(async () => {
     await removeCrds(server.client)
@@ -138,7 +149,7 @@ test('definitions that are made again, and then their pools one by one, with a c
   assert.deepEqual(await holdings(server), held)
 })
 
-test('a pool that somebody deletes takes its addresses with it, at once', async () => {
+test('deleting a pool immediately releases the addresses of its Services', async () => {
   await begin()
   await server.client.delete(pool('b'))
   const gone = (name: string) =>

@@ -31,7 +31,7 @@ const RIGHTS = [
   'create things/status.x.io * home',
 ]
 
-test('rights are those of all roles that are bound to the account, where they are bound', () => {
+test('listGrantedPermissions returns the permissions of all roles bound to the account, scoped by their bindings', () => {
   const all = grantedTo(ACCOUNT, ROLES).map(({ verb, resource, group, name, namespace }) => {
     return `${verb} ${resource}${group && `.${group}`} ${name || '*'} ${namespace || 'everywhere'}`
   })
@@ -40,12 +40,12 @@ test('rights are those of all roles that are bound to the account, where they ar
   assert.deepEqual(grantedTo({ name: 'robot', namespace: 'elsewhere' }, ROLES), [])
 })
 
-test('a binding to a role that is not there is a mistake', () => {
+test('listGrantedPermissions throws for a binding to a missing role', () => {
   const alone = ROLES.filter(({ kind }) => kind !== 'ClusterRole')
   assert.throws(() => grantedTo(ACCOUNT, alone), /names ClusterRole wide, which is not there/)
 })
 
-/** `verb resource[.group][/subresource] namespace name status`, with - for nothing. */
+/** Builds an audit event from `verb resource[.group][/subresource] namespace name status`, where - means none. */
 function event(text: string, username: string = USER): AuditEvent {
   const [verb = '', what = '', namespace = '-', name = '-', code = '200'] = text.split(' ')
   const [whole = '', subresource] = what.split('/')
@@ -78,32 +78,44 @@ const USED = [
 ]
 
 const CASES: [name: string, events: readonly string[], wrong: readonly string[]][] = [
-  ['all is used', USED, []],
-  ['one right is not used', USED.slice(1), ['robot may list services everywhere and never does']],
+  ['findPermissionMismatches reports nothing when every permission is used', USED, []],
   [
-    'a right to one name is not used by another',
+    'findPermissionMismatches reports an unused permission',
+    USED.slice(1),
+    ['robot may list services everywhere and never does'],
+  ],
+  [
+    'findPermissionMismatches tracks each resource name of a permission separately',
     USED.toSpliced(2, 1),
     ['robot may get secrets b in home and never does'],
   ],
   [
-    'a subresource is no part of its resource',
+    'findPermissionMismatches tracks a subresource separately from its resource',
     USED.slice(0, -1),
     ['robot may create things/status.x.io in home and never does'],
   ],
   [
-    'a right everywhere that is used at home alone',
+    "findPermissionMismatches reports a cluster-wide permission that is used only in the account's namespace",
     USED.with(0, 'list services home -'),
     ['robot may list services everywhere and does so in home only'],
   ],
-  ['one that is used elsewhere', USED.with(0, 'list services shop -'), []],
   [
-    'a refusal, said once, is no use',
+    'findPermissionMismatches accepts a cluster-wide permission that is used in another namespace',
+    USED.with(0, 'list services shop -'),
+    [],
+  ],
+  [
+    'findPermissionMismatches reports each distinct denied request once',
     [...USED, 'patch nodes - n 403', 'patch nodes - n 403', 'get secrets home c 403'],
     ['robot was refused to patch nodes n everywhere', 'robot was refused to get secrets c in home'],
   ],
-  ['an apply that makes the object creates it', USED.with(3, 'patch things.x.io home t 201'), []],
   [
-    'an apply that changes it does not',
+    'findPermissionMismatches treats an apply that creates the object as a use of create',
+    USED.with(3, 'patch things.x.io home t 201'),
+    [],
+  ],
+  [
+    'findPermissionMismatches does not treat an apply that updates the object as a use of create',
     USED.with(3, 'patch things.x.io home t 200'),
     ['robot may create things.x.io in home and never does'],
   ],
@@ -118,7 +130,7 @@ for (const [name, events, wrong] of CASES) {
   })
 }
 
-test('what a webhook refuses is used', () => {
+test('listAuditedRequests treats a request that a webhook denied as authorized', () => {
   const { responseStatus: _, ...denied } = event('create things.x.io home t')
   const message = 'admission webhook "x.io" denied the request: no'
   assert.deepEqual(
@@ -127,6 +139,6 @@ test('what a webhook refuses is used', () => {
   )
 })
 
-test("what others do is not the account's", () => {
+test('listAuditedRequests ignores the requests of other users', () => {
   assert.deepEqual(usesOf(USER, [event('list services - -', 'admin')]), [])
 })

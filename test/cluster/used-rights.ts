@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a service account may do, by its roles, against what it did, by the audit log. */
+/**
+ * Compares the RBAC permissions that a service account is granted with the requests that it made according to the audit
+ * log.
+ */
 import type { Manifest } from '../../lab/cluster/api-client.ts'
 import type { AuditEvent } from '../../lab/cluster/audit.ts'
 
-/** One verb on one resource. */
+/** An RBAC permission: one verb on one resource. */
 export type Right = Readonly<{
-  /** '' is everywhere. */
+  /** Namespace in which the permission applies. Empty means cluster-wide. */
   namespace: string
   group: string
-  /** With its subresource: `services/status`. */
+  /** Resource including its subresource, such as `services/status`. */
   resource: string
   verb: string
-  /** '' is any name. */
+  /** Object name to which the permission is limited. Empty means any name. */
   name: string
 }>
 
@@ -29,7 +32,10 @@ type Binding = Manifest & {
   subjects: readonly Readonly<{ kind: string; name: string; namespace: string }>[]
 }
 
-/** Every right that roles and bindings among the manifests give an account. Throws where a binding names no role. */
+/**
+ * Returns every permission that the roles and bindings in the manifests grant to a service account. Throws if a binding
+ * references a missing role.
+ */
 export function grantedTo({ name, namespace }: Account, manifests: readonly Manifest[]): Right[] {
   const bindings = manifests.filter(isBinding).filter(({ subjects }) => {
     return subjects.some((one) => one.kind === 'ServiceAccount' && one.name === name && one.namespace === namespace)
@@ -56,27 +62,30 @@ function rightsOf({ apiGroups, resources, verbs, resourceNames = [''] }: Rule, n
   )
 }
 
-/** What a user asked for. */
+/** An API request from the audit log: the permission that it needed, and the HTTP status of the response. */
 export type Use = Right & Readonly<{ status: number }>
 
-/** The requests of a user for resources, by its full name; questions about versions and health are nobody's right. */
+/**
+ * Returns the resource requests of a user, given its full name. Non-resource requests, such as version and health
+ * checks, are omitted.
+ */
 export function usesOf(user: string, events: readonly AuditEvent[]): Use[] {
   return events.flatMap(({ verb, objectRef, responseStatus, user: { username } }) => {
     if (username !== user || objectRef?.resource === undefined) return []
     const { resource, subresource, namespace = '', name = '', apiGroup: group = '' } = objectRef
-    // What a webhook refuses was allowed by the roles.
+    // A request that a webhook denied had already passed RBAC authorization.
     const isDenied = responseStatus?.message?.includes('denied the request') === true
     const status = isDenied ? 0 : (responseStatus?.code ?? 0)
     const whole = subresource === undefined ? resource : `${resource}/${subresource}`
     const use = { namespace, group, resource: whole, verb, name, status }
-    // An apply or a PUT that makes the object needs the right to create it, too.
+    // An apply or PUT that creates the object also needs the create permission.
     return status === 201 && verb !== 'create' ? [use, { ...use, verb: 'create' }] : [use]
   })
 }
 
 /**
- * What is wrong, in sentences: requests that were refused, rights that nobody used, and rights over all namespaces that
- * were used in the account's own alone. Nothing is wrong with rights that are as small as they can be.
+ * Returns a message for each denied request, each unused permission, and each cluster-wide permission that was used
+ * only in the account's namespace. The result is empty if the permissions are minimal.
  */
 export function wrongRights(account: Account, rights: readonly Right[], uses: readonly Use[]): string[] {
   const refused = uses.filter(({ status }) => status === 403).map((use) => `was refused to ${shown(use)}`)

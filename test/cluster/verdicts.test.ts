@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `metallb check` refuses what a cluster refuses, and nothing else: the objects of our files are shown to an API server
- * with strict validation, and texts to its kubectl. What only several objects together can get wrong is left out: that is
- * the webhooks' part.
+ * Checks that `metallb check` rejects exactly what a cluster rejects. The objects in the project's files are sent to an
+ * API server with strict validation, and YAML texts are passed to kubectl. Errors that involve several objects are left
+ * to the webhook tests.
  */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -34,7 +34,7 @@ after(async () => {
   await server.stop()
 })
 
-/** What an API server can know of one object by itself. */
+/** Codes of the problems that an API server can detect from a single object. */
 const CODES: ReadonlySet<string> = new Set([
   ...SCHEMA_CODES,
   ...CEL_CODES,
@@ -47,7 +47,7 @@ const CODES: ReadonlySet<string> = new Set([
 
 type Found = Readonly<{ severity: string; code: string; field: string; message: string }>
 
-/** Why `check` refuses a text; '' where it does not. */
+/** Returns the errors for which `check` rejects a text, or '' if it accepts the text. */
 async function ours(text: string, name: string): Promise<string> {
   const file = join(directory, name)
   writeFileSync(file, text)
@@ -81,13 +81,13 @@ async function differences(
   await inParallel(cases, 8, async (one) => {
     const [cluster, own] = [await theirs(one), await ours(JSON.stringify(one.object), `${count++}.json`)]
     if (isDifferent({ cluster, own }))
-      found.push(`${one.name} ${JSON.stringify(one.object)}: server ${cluster}; we ${own}`)
+      found.push(`${one.name} ${JSON.stringify(one.object)}: server ${cluster}; check ${own}`)
   })
   return found
 }
 
-test('objects of metallb.io in our files', async (context) => {
-  // An old version of a kind needs a webhook that converts it, which is another test's.
+test("check and the API server agree on every metallb.io object in the project's files", async (context) => {
+  // A v1beta1 BGPPeer needs the conversion webhook, which another test covers.
   const cases = fileCases().filter(
     ({ object }) => object['apiVersion'] !== 'metallb.io/v1beta1' || object['kind'] !== 'BGPPeer',
   )
@@ -95,7 +95,7 @@ test('objects of metallb.io in our files', async (context) => {
   assert.deepEqual(await differences(cases), [])
 })
 
-test('Services of type LoadBalancer in our files: check leaves some mistakes to the cluster, and finds no others', async (context) => {
+test("check rejects no LoadBalancer Service in the project's files that the API server accepts", async (context) => {
   const cases = serviceCases()
   context.diagnostic(`${cases.length} objects`)
   assert.deepEqual(await differences(cases, isOurMistake), [])
@@ -109,31 +109,31 @@ const service = (metadata: string, spec: string, rest = '') =>
 const list = (items: string) => `apiVersion: v1\nkind: List\nitems:\n${items}`
 const ITEM = `- ${POOL.trimEnd().replaceAll('\n', '\n  ')}\n`
 
-/** Name, text, whether it is refused. */
+/** Each case has a name, the YAML text, and whether it is rejected. */
 const TEXTS: readonly (readonly [string, string, boolean])[] = [
-  ['a pool', POOL, false],
-  ['an empty status, as programs in Go print it', pool('name: a, creationTimestamp: null', 'status: {}\n'), false],
-  ['a status with a field that there is not', pool('name: a', 'status: {a: b}\n'), true],
-  ['an unknown field of the spec', POOL.replace('addresses', 'auto: true, addresses'), true],
-  ['annotations beside metadata', service('', '', 'annotations: {a: b}\n'), true],
-  ['a misspelt field of metadata', service(', anotations: {a: b}', ''), true],
-  ['a misspelt field of the spec', service('', ', loadBalancerIp: 192.0.2.1'), true],
-  ['a Service', service('', ''), false],
-  ['an annotation that is a number', service(', annotations: {a: 7}', ''), true],
-  ['a tab as indent', POOL.replace('spec: {', 'spec:\n\t{'), true],
-  ['a tab within braces', POOL.replace('spec: {', 'spec: {\n\t\n  '), false],
+  ['a valid pool', POOL, false],
+  ['an empty status as Go programs print it', pool('name: a, creationTimestamp: null', 'status: {}\n'), false],
+  ['an unknown status field', pool('name: a', 'status: {a: b}\n'), true],
+  ['an unknown spec field', POOL.replace('addresses', 'auto: true, addresses'), true],
+  ['annotations outside metadata', service('', '', 'annotations: {a: b}\n'), true],
+  ['a misspelt metadata field', service(', anotations: {a: b}', ''), true],
+  ['a misspelt spec field', service('', ', loadBalancerIp: 192.0.2.1'), true],
+  ['a valid Service', service('', ''), false],
+  ['a numeric annotation value', service(', annotations: {a: 7}', ''), true],
+  ['a tab used as indentation', POOL.replace('spec: {', 'spec:\n\t{'), true],
+  ['a tab inside a flow mapping', POOL.replace('spec: {', 'spec: {\n\t\n  '), false],
   ['a List', list(ITEM), false],
-  ['a List in a List', list(`- apiVersion: v1\n  kind: List\n  items:\n  ${ITEM.replaceAll('\n', '\n  ')}`), true],
-  ['%YAML 1.1', `%YAML 1.1\n---\n${POOL}`, true],
-  ['%YAML 1.2', `%YAML 1.2\n---\n${POOL}`, true],
-  ['a comment behind ---', `--- # a\n${POOL}`, false],
-  ['no kind', POOL.replace(/kind.*\n/, ''), true],
-  ['a kind that there is not', POOL.replace('IPAddressPool', 'IPAdressPool'), true],
-  ['no name', pool('labels: {}'), true],
-  ['a key twice', `${POOL}kind: IPAddressPool\n`, false],
+  ['a nested List', list(`- apiVersion: v1\n  kind: List\n  items:\n  ${ITEM.replaceAll('\n', '\n  ')}`), true],
+  ['a %YAML 1.1 directive', `%YAML 1.1\n---\n${POOL}`, true],
+  ['a %YAML 1.2 directive', `%YAML 1.2\n---\n${POOL}`, true],
+  ['a comment after the document separator', `--- # a\n${POOL}`, false],
+  ['a missing kind', POOL.replace(/kind.*\n/, ''), true],
+  ['an unknown kind', POOL.replace('IPAddressPool', 'IPAdressPool'), true],
+  ['a missing name', pool('labels: {}'), true],
+  ['a duplicate key', `${POOL}kind: IPAddressPool\n`, false],
 ]
 for (const [name, text, isRefused] of TEXTS) {
-  test(`kubectl and check: ${name}`, async () => {
+  test(`check and kubectl agree on the validity of ${name}`, async () => {
     const own = await ours(text, 'text.yaml')
     const args = ['apply', '--dry-run=server', '--validate=strict', `--kubeconfig=${server.kubeconfig}`, '-f', '-']
     const { status, stderr } = spawnSync(server.kubectl, args, { encoding: 'utf8', input: text })

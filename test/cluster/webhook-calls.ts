@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What users try, and what the API server says to it when the webhooks are asked. */
+/** Lists API requests that users make, and the response that the validating webhooks must produce for each. */
 import { type Manifest, type Method } from '../../lab/cluster/api-client.ts'
 import { metallb, pool } from '../../lab/cluster/objects.ts'
 
@@ -7,7 +7,7 @@ export type Step = Readonly<{
   name: string
   method: Method
   object: Manifest
-  /** A part of the refusal's sentence; '' where it must pass. */
+  /** Substring of the expected denial message, or '' if the request must be admitted. */
   refused: string
 }>
 
@@ -34,80 +34,109 @@ const create = step('POST')
 const update = step('PATCH')
 const remove = step('DELETE')
 
-/** In this order: what passes is stored, and later steps meet it. At the end nothing is left. */
+/**
+ * Admission test steps in execution order. Admitted objects are stored and affect later steps; the last steps delete
+ * them all.
+ */
 export const STEPS: readonly Step[] = [
-  create('a pool', pool('a', A)),
-  create('a pool over it', pool('b', '10.1.0.128/25'), 'overlaps "10.1.0.0/24" of pool a; every address'),
-  create('a pool beside it, at once after that', pool('b', '10.2.0.0/24')),
-  create('a pool over the one just made', pool('c', '10.2.0.1-10.2.0.9'), 'of pool b; every address'),
-  update('it grows into the other', pool('b', '10.0.0.0/8'), '(poolOverlap)'),
-  update('it grows', pool('b', '10.2.0.0/23')),
-  create('a pool of nonsense', pool('c', 'somewhere'), 'spec.addresses[0]: "somewhere" is neither'),
-  create('a pool of two families', pool('c', '10.3.0.1-fd00::1'), '(mixedRange)'),
-  create('a pool elsewhere', elsewhere(pool('c', '10.3.0.0/24')), 'only counts in metallb-system'),
+  create('is admitted for a first pool', pool('a', A)),
+  create(
+    'is denied for an overlapping range',
+    pool('b', '10.1.0.128/25'),
+    'overlaps "10.1.0.0/24" of pool a; every address',
+  ),
+  create('is admitted for a disjoint range immediately afterwards', pool('b', '10.2.0.0/24')),
+  create(
+    'is denied for a range that overlaps the pool just created',
+    pool('c', '10.2.0.1-10.2.0.9'),
+    'of pool b; every address',
+  ),
+  update('is denied when the pool grows into another one', pool('b', '10.0.0.0/8'), '(poolOverlap)'),
+  update('is admitted when the pool grows into free space', pool('b', '10.2.0.0/23')),
+  create('is denied for an unparsable address', pool('c', 'somewhere'), 'spec.addresses[0]: "somewhere" is neither'),
+  create('is denied for a range that mixes IP families', pool('c', '10.3.0.1-fd00::1'), '(mixedRange)'),
+  create('is denied in another namespace', elsewhere(pool('c', '10.3.0.0/24')), 'only counts in metallb-system'),
 
-  create('an L2Advertisement', metallb('L2Advertisement', 'l', { ipAddressPools: ['a', 'later'] })),
-  create('one with a name twice', metallb('L2Advertisement', 'm', { ipAddressPools: ['a', 'a'] }), '(duplicateEntry)'),
+  create(
+    'is admitted with a pool that does not exist yet',
+    metallb('L2Advertisement', 'l', { ipAddressPools: ['a', 'later'] }),
+  ),
+  create(
+    'is denied with a duplicate pool name',
+    metallb('L2Advertisement', 'm', { ipAddressPools: ['a', 'a'] }),
+    '(duplicateEntry)',
+  ),
   update(
-    'the same mistake in an update',
+    'is denied when it adds a duplicate pool name',
     metallb('L2Advertisement', 'l', { ipAddressPools: ['a', 'a'] }),
     '(duplicateEntry)',
   ),
-  create('an L2Advertisement elsewhere', elsewhere(metallb('L2Advertisement', 'm', {})), '(wrongNamespace)'),
+  create('is denied in another namespace', elsewhere(metallb('L2Advertisement', 'm', {})), '(wrongNamespace)'),
 
-  create('a peer', peer('p')),
-  create('a peer at the same address', peer('q'), 'BGPPeer q leads to 10.9.0.1 port 179'),
-  update('a peer without an ASN', peer('p', { myASN: 0 }), '(missingMyAsn)'),
-  update('a peer of one node', peer('p', on('n1'))),
-  create('a peer at the same address from another node', peer('q', on('n2'))),
-  update('which takes over both nodes', peer('q', on('n1', 'n2')), 'from node n1'),
-  create('a v1beta1 peer at that address', old('r'), '(peersShareAddress)'),
-  create('a v1beta1 peer', old('r', { peerAddress: '10.9.0.2', holdTime: '90s' })),
+  create('is admitted for a first peer', peer('p')),
+  create('is denied for a duplicate address', peer('q'), 'BGPPeer q leads to 10.9.0.1 port 179'),
+  update('is denied without myASN', peer('p', { myASN: 0 }), '(missingMyAsn)'),
+  update('is admitted when it limits the peer to one node', peer('p', on('n1'))),
+  create('is admitted for the same address on another node', peer('q', on('n2'))),
+  update('is denied when it extends to a node that already has that peer', peer('q', on('n1', 'n2')), 'from node n1'),
+  create('is denied for a v1beta1 peer with a duplicate address', old('r'), '(peersShareAddress)'),
+  create('is admitted for a v1beta1 peer', old('r', { peerAddress: '10.9.0.2', holdTime: '90s' })),
   create(
-    'what refers to what may still come',
+    'is admitted with a BFDProfile and a Secret that do not exist yet',
     peer('s', { peerAddress: '10.9.0.3', bfdProfile: 'fast', passwordSecret: { name: 'later' } }),
   ),
-  create('disableMP hides no mistake', elsewhere(peer('t', { disableMP: true })), '(wrongNamespace)'),
-
-  create('a BGPAdvertisement', bgp('x', { ipAddressPools: ['a'], localPref: 100 })),
-  create('another localPref', bgp('y', { ipAddressPools: ['a'], localPref: 50 }), '(localPrefConflict)'),
   create(
-    'an aggregation that exceeds the pool',
+    'is denied in another namespace even with disableMP',
+    elsewhere(peer('t', { disableMP: true })),
+    '(wrongNamespace)',
+  ),
+
+  create('is admitted for a first advertisement', bgp('x', { ipAddressPools: ['a'], localPref: 100 })),
+  create(
+    'is denied for a conflicting localPref',
+    bgp('y', { ipAddressPools: ['a'], localPref: 50 }),
+    '(localPrefConflict)',
+  ),
+  create(
+    'is denied for an aggregate that is wider than the pool',
     bgp('y', { ipAddressPools: ['a'], aggregationLength: 16 }),
     '(aggregationExceedsPool)',
   ),
   update(
-    'an impossible community',
+    'is denied for an invalid community',
     bgp('x', { ipAddressPools: ['a'], communities: ['65536:0'] }),
     '(invalidCommunity)',
   ),
-  create('a community that may still come', bgp('y', { ipAddressPools: ['b'], communities: ['vip'] })),
   create(
-    'prepending the peer',
+    'is admitted with a community alias that does not exist yet',
+    bgp('y', { ipAddressPools: ['b'], communities: ['vip'] }),
+  ),
+  create(
+    "is denied when it prepends the peer's ASN",
     bgp('z', { ipAddressPools: ['b'], asPrepend: { count: 2, asn: 64501 } }),
     '(prependsPeerAsn)',
   ),
-  create('a BGPAdvertisement elsewhere', elsewhere(bgp('z', {})), '(wrongNamespace)'),
+  create('is denied in another namespace', elsewhere(bgp('z', {})), '(wrongNamespace)'),
 
-  create('a Community', community('c', 'vip', '64500:100')),
-  create('a Community with the same alias', community('d', 'vip', '64500:200'), '(duplicateCommunity)'),
-  update('a Community with nonsense', community('c', 'vip', '1:2:3'), '(invalidCommunity)'),
-  create('a Community elsewhere', elsewhere(community('d', 'other', '64500:1')), '(wrongNamespace)'),
+  create('is admitted for a first alias', community('c', 'vip', '64500:100')),
+  create('is denied for a duplicate alias', community('d', 'vip', '64500:200'), '(duplicateCommunity)'),
+  update('is denied for an invalid value', community('c', 'vip', '1:2:3'), '(invalidCommunity)'),
+  create('is denied in another namespace', elsewhere(community('d', 'other', '64500:1')), '(wrongNamespace)'),
 
-  create('a BFDProfile', metallb('BFDProfile', 'fast', { receiveInterval: 100 })),
-  create('a BFDProfile elsewhere', elsewhere(metallb('BFDProfile', 'slow', {})), '(wrongNamespace)'),
-  update('a BFDProfile, of which no webhook hears', metallb('BFDProfile', 'fast', { receiveInterval: 200 })),
-  remove('the BFDProfile in use', metallb('BFDProfile', 'fast', {}), 'while BGPPeer s uses it'),
+  create('is admitted for a valid profile', metallb('BFDProfile', 'fast', { receiveInterval: 100 })),
+  create('is denied in another namespace', elsewhere(metallb('BFDProfile', 'slow', {})), '(wrongNamespace)'),
+  update('is admitted without calling a webhook', metallb('BFDProfile', 'fast', { receiveInterval: 200 })),
+  remove('is denied while a BGPPeer uses it', metallb('BFDProfile', 'fast', {}), 'while BGPPeer s uses it'),
 
-  ...['p', 'q', 'r', 's'].map((name) => remove(`peer ${name}`, peer(name))),
-  remove('the BFDProfile', metallb('BFDProfile', 'fast', {})),
-  ...['x', 'y'].map((name) => remove(`advertisement ${name}`, bgp(name, {}))),
-  remove('the L2Advertisement', metallb('L2Advertisement', 'l', {})),
-  remove('the Community', community('c', 'vip', '')),
-  ...['a', 'b'].map((name) => remove(`pool ${name}`, pool(name))),
+  ...['p', 'q', 'r', 's'].map((name) => remove(`is admitted for peer ${name}`, peer(name))),
+  remove('is admitted once no BGPPeer uses it', metallb('BFDProfile', 'fast', {})),
+  ...['x', 'y'].map((name) => remove(`is admitted for advertisement ${name}`, bgp(name, {}))),
+  remove('is admitted for advertisement l', metallb('L2Advertisement', 'l', {})),
+  remove('is admitted for community c', community('c', 'vip', '')),
+  ...['a', 'b'].map((name) => remove(`is admitted for pool ${name}`, pool(name))),
 ]
 
-/** Annotation of a Service of type LoadBalancer, and the warning that kubectl shows. */
+/** Pairs of an annotation key on a LoadBalancer Service and the warning that kubectl must show, or '' for none. */
 export const ANNOTATIONS: readonly (readonly [string, string])[] = [
   [
     'metallb.io/adress-pool',

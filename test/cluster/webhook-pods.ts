@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Controllers as the Pods of a Deployment: the whole program, each in a network of its own, where the ports 9443 and
- * 17472 are free. As with a Pod, the network outlives a program that is killed, and refuses connections then.
+ * Runs controllers like the Pods of a Deployment: each is a full process in its own network namespace, where ports 9443
+ * and 17472 are free. As with a Pod, the namespace outlives a killed process and then refuses connections.
  */
 import { execFileSync } from 'node:child_process'
 import { readlinkSync } from 'node:fs'
@@ -18,10 +18,10 @@ import { ip } from '../lab/wire-namespace.ts'
 const BRIDGE = 'pods'
 export const WEBHOOK_PORT = 9443
 const HEALTH_PORT = 17_472
-/** Where the API server has to listen for Pods to reach it. */
+/** Address of the Pod network's bridge. The API server must listen on it for Pods to reach it. */
 export const HUB = '198.18.0.254'
 
-/** Makes the network of the cluster, in the namespace of this process. */
+/** Creates the bridge of the Pod network in the network namespace of this process. */
 export function makePodNetwork(): void {
   ip('link', 'set', 'lo', 'up')
   ip('link', 'add', BRIDGE, 'type', 'bridge')
@@ -32,16 +32,19 @@ export function makePodNetwork(): void {
 export class ControllerPod {
   readonly address: string
   readonly program: ClusterProgram
-  /** Where it has its local socket. */
+  /** Directory of the controller's admin socket. */
   readonly runDirectory: string
   readonly #network: Child
 
-  /** Starts number 1, 2 and so on; `kubeconfig` is that of the controller's service account, `args` are more flags. */
+  /**
+   * Starts the replica with this 1-based number. `kubeconfig` belongs to the controller's service account; `args` are
+   * extra flags.
+   */
   static async start(number: number, kubeconfig: string, args: readonly string[] = []): Promise<ControllerPod> {
     const directory = scratchDirectory('pod')
     const network = new Child('network', ['unshare', '--net', 'sleep', 'infinity'], join(directory, 'network.log'))
     const isApart = () => namespaceOf(network.pid) !== namespaceOf('self') || undefined
-    await until(isApart, () => `no network of its own: ${network.lastWords()}`)
+    await until(isApart, () => `the network namespace was not created: ${network.lastWords()}`)
     return new ControllerPod({ number, kubeconfig, args, directory, network })
   }
 
@@ -62,7 +65,7 @@ export class ControllerPod {
     this.program = new ClusterProgram(['controller', ...flags, ...own, ...args], { within })
   }
 
-  /** What the kubelet is told when it asks whether the replica is ready; 0 where nobody answers. */
+  /** Returns the HTTP status of the readiness probe, or 0 if the connection fails. */
   readyStatus(): Promise<number> {
     return new Promise((resolve) => {
       const asked = get({ host: this.address, port: HEALTH_PORT, path: '/readyz' }, (answer) => {
@@ -73,7 +76,7 @@ export class ControllerPod {
     })
   }
 
-  /** The certificate that it shows on port 9443, as its fingerprint; '' where nobody answers. */
+  /** Returns the SHA-256 fingerprint of the certificate served on port 9443, or '' if the connection fails. */
   shownCertificate(): Promise<string> {
     return new Promise((resolve) => {
       const asked = connect({ host: this.address, port: WEBHOOK_PORT, rejectUnauthorized: false }, () => {
@@ -84,7 +87,7 @@ export class ControllerPod {
     })
   }
 
-  /** SIGTERM; its network goes with it. */
+  /** Stops the controller with SIGTERM and removes its network namespace. */
   async stop(): Promise<void> {
     await this.program.stop()
     await this.#network.end()
@@ -99,7 +102,10 @@ type PodParts = Readonly<{
   network: Child
 }>
 
-/** Leads the webhooks' Service to these Pods and no others, as the EndpointSlice controller does once they are ready. */
+/**
+ * Sets the endpoints of the webhook Service to exactly these Pods, as the EndpointSlice controller does once they are
+ * ready.
+ */
 export async function leadTo(client: ApiClient, ready: readonly ControllerPod[]): Promise<void> {
   const labels = { 'kubernetes.io/service-name': 'metallb-webhook-service' }
   await client.apply({

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What any Pod hears that asks the port of the webhooks, as if it were the API server. */
+/** Tests what an unauthenticated Pod can learn by calling the webhook port as if it were the API server. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { request } from 'node:https'
@@ -27,17 +27,20 @@ const THERE = [
   peer('there', { peerAddress: '10.9.9.1', bfdProfile: 'used' }),
 ]
 
-/** By what it would tell, if the answer were the one for the API server. */
+/** Admission requests, each named after what it would disclose if it got the same response as the API server. */
 const QUESTIONS: readonly (readonly [tells: string, operation: string, object: Manifest])[] = [
   ['the Services of other tenants', 'DELETE', pool('used')],
   ['the addresses of a pool', 'CREATE', pool('new', '10.66.0.7/32')],
   ['whether a Secret exists', 'CREATE', peer('new', { peerAddress: '10.9.9.2', passwordSecret: { name: 'known' } })],
-  ['that none of this name exists', 'CREATE', peer('new', { peerAddress: '10.9.9.2', passwordSecret: { name: 'x' } })],
+  ['that a Secret does not exist', 'CREATE', peer('new', { peerAddress: '10.9.9.2', passwordSecret: { name: 'x' } })],
   ['the router of another peer', 'CREATE', peer('new', { peerAddress: '10.9.9.1' })],
-  ['which peer uses a profile', 'DELETE', profile],
+  ['which peer uses a BFDProfile', 'DELETE', profile],
 ]
 
-/** Tests on a cluster whose controllers answer webhook calls. `eventually` repeats a question until it is true. */
+/**
+ * Registers the information disclosure tests. Controllers must be serving webhooks. `eventually` polls a predicate
+ * until it is true.
+ */
 export function testStrangers(
   cluster: () => Readonly<{ client: ApiClient; pods: readonly ControllerPod[] }>,
   eventually: (holds: () => Promise<boolean>) => Promise<void>,
@@ -61,7 +64,7 @@ export function testStrangers(
     return await client.send(method, `${place}?dryRun=All`, { body: operation === 'DELETE' ? {} : object })
   }
 
-  test('there is something to learn, and the API server learns it', async () => {
+  test('the webhooks deny an overlapping pool when the request comes through the API server', async () => {
     const { client } = cluster()
     for (const object of THERE) await client.create(object)
     await client.create(service('tenant', {}, { annotations: { 'metallb.io/address-pool': 'used' } }))
@@ -69,19 +72,19 @@ export function testStrangers(
   })
 
   for (const [tells, operation, object] of QUESTIONS) {
-    test(`a Pod that asks the webhooks does not hear ${tells}`, async () => {
+    test(`the webhooks do not disclose ${tells} to a Pod that calls them directly`, async () => {
       for (const path of PATHS) assert.deepEqual(await ask(path, operation, object), { uid: 'u', allowed: true }, path)
     })
   }
 
-  test('it hears whether an object is valid by itself', async () => {
+  test('the webhooks report to a direct caller whether an object is valid on its own', async () => {
     assert.equal(fieldAt(await ask('/', 'CREATE', pool('new', 'x')), 'allowed'), false)
     const { client } = cluster()
     for (const object of THERE.toReversed()) await client.delete(object)
     await client.delete(service('tenant'))
   })
 
-  test('the path that tells is in no manifest, and each webhook of MetalLB has its own', async () => {
+  test('the comparison webhook has a random secret path, and each MetalLB webhook keeps its standard path', async () => {
     const path = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/metallb-webhook-configuration'
     const webhooks = [fieldAt(await cluster().client.get(path), 'webhooks')].flat()
     const paths = webhooks.map((webhook) => String(fieldAt(webhook, 'clientConfig', 'service', 'path')))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What kubectl shows to whoever writes or deletes an object that the webhooks accept. */
+/** Tests the admission warnings that kubectl shows when the webhooks admit a write or deletion. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'
@@ -17,13 +17,16 @@ function kubectl({ kubeconfig, kubectl: program }: ApiServer, args: readonly str
   })
 }
 
-/** Tests on a cluster whose controllers answer webhook calls. `eventually` repeats a question until it is true. */
+/**
+ * Registers the admission warning tests. Controllers must be serving webhooks. `eventually` polls a predicate until it
+ * is true.
+ */
 export function testWarnings(
   server: () => ApiServer,
   eventually: (holds: () => Promise<boolean>) => Promise<void>,
 ): void {
   for (const [key, warning] of ANNOTATIONS) {
-    test(`whoever writes a Service with ${key} is ${warning === '' ? 'told nothing' : 'warned'}`, () => {
+    test(`a user who creates a Service with the annotation ${key} is ${warning === '' ? 'not warned' : 'warned'}`, () => {
       const metadata = { name: 'annotated', namespace: 'default', annotations: { [key]: 'a' } }
       const service = {
         apiVersion: 'v1',
@@ -36,7 +39,7 @@ export function testWarnings(
     })
   }
 
-  test('whoever writes a BGPPeer whose BFD profile and Secret are missing is warned', () => {
+  test('the webhook warns about a BGPPeer whose BFDProfile and Secret do not exist', () => {
     const spec = {
       myASN: 64500,
       peerASN: 64501,
@@ -57,7 +60,7 @@ export function testWarnings(
     assert.match(stderr, /^Warning: BGPPeer w spec\.passwordSecret\.name: .*\(unknownSecret\); until then BGP/m)
   })
 
-  test('kubectl get shows how full a pool is, and whoever deletes it hears which Services lose their addresses', async () => {
+  test('kubectl get shows pool usage, and deleting a pool warns which Services lose their addresses', async () => {
     await server().client.create(pool('used', '10.88.0.0/30'))
     const metadata = { name: 'user', namespace: 'default', annotations: { 'metallb.io/address-pool': 'used' } }
     await server().client.create({

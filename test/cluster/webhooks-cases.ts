@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The webhooks of one controller and of three, called by a real API server through the Service of the manifests. */
+/**
+ * Tests the webhooks of one and of three controllers, called by a real API server through the Service of the manifests.
+ */
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { after, before as setUp, test } from 'node:test'
@@ -44,14 +46,14 @@ after(async () => {
   await server.stop()
 })
 
-/** With `failurePolicy: Fail`, which is a choice of the user's, no call can fail without being noticed here. */
+/** Sets `failurePolicy: Fail`, an option for users, so that no failed webhook call goes unnoticed in these tests. */
 function failing(object: Manifest): Manifest {
   const webhooks = fieldAt(object, 'webhooks')
   if (!Array.isArray(webhooks)) return object
   return { ...object, webhooks: webhooks.map((webhook) => ({ ...Object(webhook), failurePolicy: 'Fail' })) }
 }
 
-/** Starts what is missing to `count` replicas, and leads the Service to them once the kubelet would call them ready. */
+/** Scales up to `count` replicas and adds them to the Service's endpoints once they are ready. */
 async function scale(count: number): Promise<void> {
   while (pods.length < count) {
     pods.push(await ControllerPod.start(pods.length + 1, server.kubeconfigFor('controller')))
@@ -61,7 +63,7 @@ async function scale(count: number): Promise<void> {
   await eventually(async () => (await tryOut(pool('bad', 'x'))).includes('denied the request'))
 }
 
-/** Resolves when all show the certificate that the Secret holds, and the API server trusts it. */
+/** Waits until all replicas serve the certificate in the Secret and the API server trusts it. */
 async function agreed(): Promise<void> {
   await eventually(async () => {
     const shown = await Promise.all(pods.map((pod) => pod.shownCertificate()))
@@ -76,10 +78,10 @@ async function eventually(holds: () => Promise<boolean>): Promise<void> {
     if (await holds()) return
     await sleep(100)
   }
-  assert.fail(`it did not come true; ${pods.map(({ program }) => program.lastWords()).join('\n')}`)
+  assert.fail(`timed out waiting for the condition; ${pods.map(({ program }) => program.lastWords()).join('\n')}`)
 }
 
-/** What the API server says to an object that is not stored in the end; '' where it would be. */
+/** Creates an object as a dry run. Returns the API server's error message, or '' if the object is admitted. */
 async function tryOut(object: Manifest): Promise<string> {
   const collection = (await client.pathOf(object)).replace(/\/[^/]*$/, '')
   const { status, body } = await client.send('POST', `${collection}?dryRun=All`, { body: object })
@@ -97,10 +99,10 @@ async function take({ method, object }: Step): Promise<{ status: number; message
 }
 
 for (const count of [1, 3]) {
-  test(`with ${count} of them: they become ready, and the API server calls them`, () => scale(count))
+  test(`webhooks (replicas: ${count}): the controllers become ready and the API server calls them`, () => scale(count))
 
   for (const step of STEPS) {
-    test(`with ${count} of them: ${step.method} ${step.object.kind}: ${step.name}`, async () => {
+    test(`webhooks (replicas: ${count}): ${step.method} ${step.object.kind} ${step.name}`, async () => {
       const { status, message } = await take(step)
       if (step.refused === '') assert.equal(message, '')
       else assert.ok(message.includes(step.refused) && message.includes('denied the request'), message)
@@ -109,7 +111,7 @@ for (const count of [1, 3]) {
   }
 }
 
-test('the Secret holds what MetalLB keeps there, and all replicas show the same certificate', async () => {
+test("the webhook certificate Secret has MetalLB's keys, and all replicas serve the same certificate", async () => {
   const secret = await client.get(`${SECRETS}/metallb-webhook-cert`)
   const data = fieldAt(secret, 'data')
   assert.deepEqual(Object.keys(data ?? {}).toSorted(), ['ca.crt', 'ca.key', 'tls.crt', 'tls.key'])
@@ -123,7 +125,7 @@ test('the Secret holds what MetalLB keeps there, and all replicas show the same 
   assert.equal(made.length, 1)
 })
 
-test('the authority stands at each webhook and at the conversion, written by MetalLB', async () => {
+test('the controller injects the CA bundle into every webhook and the CRD conversion, as field manager MetalLB', async () => {
   const authority = fieldAt(await client.get(`${SECRETS}/metallb-webhook-cert`), 'data', 'ca.crt')
   const configuration = await client.get(`${CONFIGURATIONS}/metallb-webhook-configuration`)
   const webhooks = fieldAt(configuration, 'webhooks')
@@ -144,7 +146,7 @@ testWarnings(() => server, eventually)
 
 testStrangers(() => ({ client, pods }), eventually)
 
-test('the log has a line with bgp for every BGP object', () => {
+test('the controller logs a line containing bgp for admitted and denied BGP objects', () => {
   const said = new Set(
     pods.flatMap(({ program }) => program.lines.map(({ msg, object }) => `${msg} ${String(object)}`)),
   )
@@ -176,7 +178,7 @@ const FULL = {
   dualStackAddressFamily: true,
 }
 
-test('a v1beta2 peer of every field is read as v1beta1, labelled as v1beta1, and is the same as before', async () => {
+test('a v1beta2 BGPPeer with every field set survives reads and patches through v1beta1', async () => {
   await client.create(metallb('BGPPeer', 'full', FULL, 'v1beta2'))
   const before = await client.get(`${V1BETA2}/full`)
   assert.deepEqual(fieldAt(before, 'spec'), FULL)
@@ -197,7 +199,7 @@ test('a v1beta2 peer of every field is read as v1beta1, labelled as v1beta1, and
   await client.request('DELETE', `${V1BETA1}/full`)
 })
 
-test('a v1beta1 peer keeps its timers unset, and lists of either version have both', async () => {
+test('a v1beta1 BGPPeer keeps its timers unset after conversion, and both API versions list all peers', async () => {
   const spec = { myASN: 64500, peerASN: 64501, peerAddress: '10.9.0.9' }
   await client.create(metallb('BGPPeer', 'old', spec))
   await client.create(metallb('BGPPeer', 'new', { ...spec, peerAddress: '10.9.0.8', vrf: 'red' }, 'v1beta2'))
@@ -213,7 +215,7 @@ test('a v1beta1 peer keeps its timers unset, and lists of either version have bo
   for (const name of ['old', 'new']) await client.request('DELETE', `${V1BETA2}/${name}`)
 })
 
-test('a certificate that ends soon is replaced, and callers trust both', async () => {
+test('the controller rotates a webhook certificate that expires soon and keeps both CAs in the bundle', async () => {
   const old = await nearItsEnd()
   await putSecret(old)
   await bundled((authorities) => authorities.includes(fingerprintOf(old['ca.crt'])) && authorities.length === 2)
@@ -223,31 +225,31 @@ test('a certificate that ends soon is replaced, and callers trust both', async (
   assert.equal(await tryOut(pool('fine', '10.77.0.0/24')), '')
 })
 
-test('an emptied Secret is filled again, and the authority made known', async () => {
+test('the controller refills an emptied certificate Secret and publishes the new CA', async () => {
   const before = dataOf(await client.get(`${SECRETS}/metallb-webhook-cert`))
   const body = { data: null }
   await client.request('PATCH', `${SECRETS}/metallb-webhook-cert`, { body, type: 'application/merge-patch+json' })
   const place = { path: SECRETS, name: 'metallb-webhook-cert' }
-  const filled = await observed(client, place, (secret) => dataOf(secret)['ca.key'] !== '', 'the Secret is full')
+  const filled = await observed(client, place, (secret) => dataOf(secret)['ca.key'] !== '', 'the Secret is refilled')
   assert.notEqual(dataOf(filled)['ca.key'], before['ca.key'])
   await eventually(async () => (await tryOut(pool('bad', 'x'))).includes('denied the request'))
 })
 
-test('a caBundle that somebody takes away comes back', async () => {
+test('the controller restores a removed caBundle', async () => {
   const path = `${CONFIGURATIONS}/metallb-webhook-configuration`
   const type = 'application/json-patch+json'
   await client.request('PATCH', path, { body: [{ op: 'remove', path: '/webhooks/3/clientConfig/caBundle' }], type })
-  // The Secret that was filled just before may still change.
+  // The Secret that the previous test had refilled may still change.
   await eventually(async () => {
     const [object, secret] = [await client.get(path), await client.get(`${SECRETS}/metallb-webhook-cert`)]
     return fieldAt(object, 'webhooks', 3, 'clientConfig', 'caBundle') === fieldAt(secret, 'data', 'ca.crt')
   })
 })
 
-/** Those under way when a server dies may hear of it in these words. */
+/** Errors that requests may get if they are in flight when a server dies. */
 const CUT = /: (EOF|read: connection reset by peer)$/m
 
-test('the leader is killed while calls go on: only those to it fail, and none once its Pod is not ready', async (context) => {
+test('when the leader is killed, only webhook calls to its Pod fail, and none after it is removed from the endpoints', async (context) => {
   const leader = pods.find(({ program }) => program.lines.some(({ msg }) => msg === 'leading'))
   assert.ok(leader)
   const others = pods.filter((pod) => pod !== leader)
@@ -270,7 +272,8 @@ test('the leader is killed while calls go on: only those to it fail, and none on
   await leader.program.kill()
   await during(50)
   await leadTo(client, others)
-  await client.send('DELETE', LEASE) // it would run for another ten seconds, of which leaders.test.ts knows
+  // The Lease would stay valid for another ten seconds, which leaders.test.ts covers.
+  await client.send('DELETE', LEASE)
   await Promise.any(others.map(({ program }) => program.said('leading')))
   const heardAtMs = performance.now()
   await during(50)
@@ -282,14 +285,14 @@ test('the leader is killed while calls go on: only those to it fail, and none on
       message.includes(`${leader.address}:${WEBHOOK_PORT}`) || (begunAtMs < killedAtMs && CUT.test(message)),
       message,
     )
-    assert.ok(atMs < heardAtMs, `it failed after everybody had heard: ${message}`)
+    assert.ok(atMs < heardAtMs, `a call failed after the takeover: ${message}`)
   }
   for (const other of others) assert.equal(await other.readyStatus(), 200)
   pods.splice(pods.indexOf(leader), 1)
   await leader.stop()
 })
 
-test('while no controller is there, writes of these kinds are refused with `Fail`, and accepted as installed', async () => {
+test('without a controller, writes are rejected with failurePolicy Fail and accepted with the installed default', async () => {
   await Promise.all(pods.splice(0).map((pod) => pod.stop()))
   assert.match(await tryOut(pool('fine', '10.77.0.0/24')), /failed calling webhook/)
   await apply(client, installation('webhooks'))
@@ -316,7 +319,7 @@ async function putSecret(pem: Data): Promise<void> {
   await client.request('PATCH', `${SECRETS}/metallb-webhook-cert`, { body: { data }, type })
 }
 
-/** A certificate in its last 80 days. */
+/** Creates a certificate that expires in 80 days. */
 async function nearItsEnd(): Promise<Data> {
   const validity = { notBeforeMs: Date.now() - 7_200_000, notAfterMs: Date.now() + 80 * 86_400_000 }
   const { cert, key } = await makeCertificate({ commonName: 'cert', dnsNames: [HOST] }, validity)
@@ -331,14 +334,19 @@ function fingerprintOf(pem: string | undefined): string {
   return new X509Certificate(pem ?? '').fingerprint256
 }
 
-/** Resolves when the webhooks' caBundle is as it should be. */
+/** Waits until the fingerprints of the CAs in the webhooks' caBundle satisfy the predicate. */
 async function bundled(holds: (authorities: readonly string[]) => boolean): Promise<void> {
   const isSo = (object?: Manifest) =>
     holds(authoritiesOf(decode(fieldAt(object, 'webhooks', 0, 'clientConfig', 'caBundle'))))
-  await observed(client, { path: CONFIGURATIONS, name: 'metallb-webhook-configuration' }, isSo, 'the bundle')
+  await observed(
+    client,
+    { path: CONFIGURATIONS, name: 'metallb-webhook-configuration' },
+    isSo,
+    'the caBundle has the expected CAs',
+  )
 }
 
-test('the manifests have one webhook for each kind, with MetalLB’s names, and ours that only warn', () => {
+test('the manifests have one validating webhook per kind with MetalLB’s names, plus the comparison and Service warning webhooks', () => {
   const configuration = installation('webhooks').find(({ kind }) => kind.startsWith('Validating'))
   const webhooks = fieldAt(configuration, 'webhooks')
   assert.ok(Array.isArray(webhooks))

@@ -8,15 +8,16 @@ const SETTLE_IN = 'mount -t tmpfs lab /run && mkdir /run/netns && exec "$@"'
 const LIMIT_MS = 200_000
 
 /**
- * Runs a file of tests from this folder with a network of its own, whose hosts are network namespaces that have their
- * names in a /run of its own. Throws with what it printed if one fails.
+ * Runs a test file from this directory in new network and mount namespaces, with a private /run in which it can create
+ * named network namespaces as hosts. Throws an error with the file's output if a test fails.
  */
 export async function runTestsWithHosts(file: string): Promise<void> {
   buildTool('test/lab/tap.c')
   const flags = [process.getuid?.() === 0 ? '-nm' : '-Urnm', '--kill-child', '--fork']
   const cases = join(import.meta.dirname, file)
   const tests = [process.execPath, '--test', '--test-reporter=spec', '--test-force-exit', cases]
-  const { NODE_TEST_CONTEXT: _, ...env } = process.env // else the inner run reports to the outer, in its own format
+  // Otherwise the inner test run would report to the outer one in the runner's internal format.
+  const { NODE_TEST_CONTEXT: _, ...env } = process.env
   const options = { env, timeout: LIMIT_MS, maxBuffer: 1 << 24 }
   try {
     await promisify(execFile)('unshare', [...flags, 'sh', '-c', SETTLE_IN, 'sh', ...tests], options)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Questions on a real wire, to our own reflex and to a kernel; answer-port.test.ts runs this in a network namespace. */
+/**
+ * Tests ARP/NDP probes over a veth pair, against the neighbor fast path and against the kernel. address-probe.test.ts
+ * runs this file in a network namespace.
+ */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
@@ -14,12 +17,12 @@ import { enableIpv6, ip, macOf, makeWire, sleep, until } from '../lab/wire-names
 const selectSource: ProbeSourceSelector = (link, target) =>
   selectProbeSource(link, target, { nodeAddress: null, isServiceAddress: () => false })
 
-test('who answers for an address of a Service is heard, by ARP and by NDP, and a kernel for its own', async () => {
+test('ARP and NDP probes receive replies from the fast path for Service addresses and from the kernel for interface addresses', async () => {
   makeWire('near', 'far')
   for (const name of ['near', 'far']) enableIpv6(name)
   ip('address', 'add', '10.0.0.1/24', 'dev', 'near')
   ip('address', 'add', '10.0.0.2/24', 'dev', 'far')
-  // Both ends share one kernel, which otherwise ignores a request from one of its own addresses.
+  // Both ends share one kernel, which by default ignores a request whose source is a local address.
   writeFileSync('/proc/sys/net/ipv4/conf/far/accept_local', '1')
   const links = openLinks()
   const linkOf = (name: string) => links.list().find((link) => link.name === name && link.linkLocal !== null)
@@ -39,9 +42,9 @@ test('who answers for an address of a Service is heard, by ARP and by NDP, and a
   }
   const expected = ['10.0.0.2', ...claimed].map((address) => ({ ip: address, mac: macOf('far') }))
   assert.deepEqual((await ask(null)).toSorted(byAddress), expected)
-  assert.deepEqual((await ask(macOf('far'))).toSorted(byAddress), expected, 'asked alone')
+  assert.deepEqual((await ask(macOf('far'))).toSorted(byAddress), expected, 'unicast probes get the same replies')
   ip('link', 'set', 'near', 'down')
-  assert.deepEqual(await ask(null), [], 'a link that is down loses questions, and no more')
+  assert.deepEqual(await ask(null), [], 'probes on a link that is down are dropped without an error')
   asker.close()
   reflex.close()
   links.close()

@@ -3,5 +3,5 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 
-test('questions about addresses, on a real wire (answer-port-kernel.ts, in a network namespace)', () =>
+test('ARP/NDP address probes receive replies over a veth pair in a network namespace', () =>
   runTestsInNamespace(join(import.meta.dirname, 'answer-port-kernel.ts')))

@@ -54,7 +54,7 @@ function simulated(addresses: readonly [string, string]): () => Promise<Stage> {
 
 function kernel(at: Readonly<Record<'near' | 'far' | 'farther', SocketAddress>>): () => Promise<Stage> {
   return async () => {
-    // A busy machine lets threads wait: what the guard against pauses does has its own tests.
+    // Stall detection is disabled because threads are delayed on a loaded machine. It has separate tests.
     const near = openBfdReflex({ lateMs: 0 })
     const far = openBfdReflex({ lateMs: 0 })
     return {
@@ -84,7 +84,7 @@ function kernel(at: Readonly<Record<'near' | 'far' | 'farther', SocketAddress>>)
 bfdReflexContract('simulated', simulated(['192.0.2.1', '192.0.2.2']))
 bfdReflexContract('simulated, IPv6', simulated(['2001:db8::1', '2001:db8::2']))
 
-/** Addresses of the loopback network that no other process of this machine has picked. */
+/** Loopback prefix derived from the PID, so that concurrent test processes use different addresses. */
 const OURS = `127.79.${process.pid % 250}`
 bfdReflexContract(
   'kernel',
@@ -104,7 +104,7 @@ bfdReflexContract(
   }),
 )
 
-test('simulated: a pause is told, and moves every deadline on', async () => {
+test('simulated BFD fast path reports a process pause and extends every deadline by its length', async () => {
   const world = new SimClock()
   const clock = new PausingClock(world)
   const network = new SimNetwork(world)
@@ -134,7 +134,7 @@ test('simulated: a pause is told, and moves every deadline on', async () => {
 
 const middle = (): number => 0.5
 
-test('simulated: many short pauses make nobody silent, and who is silent is still found', async () => {
+test('simulated BFD fast path has no false timeouts under CPU throttling and still detects a dead peer', async () => {
   const world = new SimClock()
   const clock = new PausingClock(world)
   const network = new SimNetwork(world)
@@ -157,7 +157,7 @@ test('simulated: many short pauses make nobody silent, and who is silent is stil
   assert.ok(session !== undefined && farSession !== undefined)
   near.setSession(session, { ...idle, packet: bytes, intervalUs: 20_000, expected: bytes, detectUs: 300_000 }, false)
   far.setSession(farSession, { ...idle, packet: bytes, intervalUs: 50_000 }, true)
-  /** A tenth of a second of a process that may run for a twentieth of the time. */
+  /** Simulates 100 ms of a process that is throttled to 5 % of the CPU. */
   const period = async (): Promise<void> => {
     clock.stop()
     network.suspend('192.0.2.1')

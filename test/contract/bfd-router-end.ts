@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A BFD reflex in a process of its own, for bfd-router-kernel.ts: does what it reads, a JSON line each of a method and
- * its arguments, and prints what it answers. `strange` sends datagrams that no reflex would. Ends with its input.
+ * Child process that runs a BFD fast path for bfd-router-kernel.ts. Each line on stdin is a JSON array of a method name
+ * and its arguments, and the result is printed as a JSON line. The extra method "strange" sends raw datagrams that the
+ * fast path would never send. The process exits when stdin closes.
  */
 import { createSocket } from 'node:dgram'
 import { createInterface } from 'node:readline'

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** BFD's sockets and echoes on Linux; bfd-router.test.ts runs this file in a network namespace of its own. */
+/**
+ * Tests BFD sockets and the echo function on Linux. bfd-router.test.ts runs this file in a dedicated network namespace.
+ */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { createSocket } from 'node:dgram'
@@ -34,7 +36,7 @@ for (const [family, [near, far]] of FAMILIES)
   bfdRouterContract(`kernel, ${family}`, () => openKernelStage({ near, far }))
 
 function on(title: string, [near, far]: readonly [string, string], body: (stage: KernelStage) => Promise<void>): void {
-  void test(`kernel: ${title}`, async () => {
+  void test(`BFD fast path (kernel) ${title}`, async () => {
     const stage = await openKernelStage({ near, far })
     try {
       await body(stage)
@@ -60,7 +62,7 @@ async function openSockets({ near, far, at }: KernelStage): Promise<readonly [Re
   return [near.openSocket(local, { ttl: 255 }), await far.openSocket(local, { ttl: 255 })]
 }
 
-on('one link-local address on two interfaces is two peers', LINK_LOCAL, async (stage) => {
+on('treats the same link-local address on two interfaces as two peers', LINK_LOCAL, async (stage) => {
   const { near, far } = stage
   const { told, silences } = hear(stage)
   const sockets = await openSockets(stage)
@@ -91,7 +93,7 @@ on('one link-local address on two interfaces is two peers', LINK_LOCAL, async (s
 })
 
 for (const [family, at] of FAMILIES) {
-  on(`${family} by an interface that the peer is not on is neither sent nor heard`, at, async (stage) => {
+  on(`neither sends nor receives ${family} packets on an interface that the peer is not on`, at, async (stage) => {
     const { near, far } = stage
     const { told } = hear(stage)
     const sockets = await openSockets(stage)
@@ -112,7 +114,7 @@ for (const [family, at] of FAMILIES) {
     )
   })
 
-  on(`${family}: a socket hears its interface only, and its sessions leave by it`, at, async (stage) => {
+  on(`sends and receives ${family} packets only on the interface to which the socket is bound`, at, async (stage) => {
     const { near, far } = stage
     const { told } = hear(stage)
     const local = { address: wildcard(at[0]), port: PORT }
@@ -136,14 +138,15 @@ for (const [family, at] of FAMILIES) {
   })
 }
 
-on('IPv4 echoes come back from a kernel that forwards, and its reflex leaves them alone', IPV4, async (stage) => {
+on('leaves the looping of IPv4 echo packets to a kernel that has forwarding enabled', IPV4, async (stage) => {
   const { near, far } = stage
   stage.forward('far', true)
   const heard = hear(stage)
   const ends = { ...heard, ...(await connectEnds(stage)) }
   await introduce(stage, ends)
   near.setEcho(ends.nearSession, { intervalUs: 20_000, detectUs: 400_000 })
-  await far.setEcho(ends.farSession, { intervalUs: 20_000, detectUs: 0 }) // its packet socket sees ours
+  // The packet socket of the far end sees the near end's echo packets.
+  await far.setEcho(ends.farSession, { intervalUs: 20_000, detectUs: 0 })
   assert.ok(await stage.until(() => near.sessionCounters(ends.nearSession).echoIn >= 10))
   const { echoIn, echoOut } = near.sessionCounters(ends.nearSession)
   assert.ok(echoIn <= echoOut)
@@ -162,46 +165,50 @@ async function connectEnds(
 }
 
 for (const [family, at] of FAMILIES) {
-  on(`${family} echoes that a peer makes up count for nothing, and come back with one hop less`, at, async (stage) => {
-    const { near } = stage
-    const heard = hear(stage)
-    const ends = { ...heard, ...(await connectEnds(stage)) }
-    await introduce(stage, ends)
-    near.setEcho(ends.nearSession, { intervalUs: 20_000, detectUs: 400_000 })
-    await stage.far.closeSession(ends.farSession)
-    await stage.pass(100) // what is on its way comes back
-    const before = near.sessionCounters(ends.nearSession)
-    const bytes = Buffer.alloc(24)
-    bytes.writeUInt32BE(NEAR_ID, 4)
-    bytes.writeUInt32BE(7, 12)
-    const made = { to: at[0], port: 3785, from: at[1], bytes, times: 20 }
-    await stage.strange({ ...made, ttl: 254 })
-    assert.ok(await stage.until(() => heard.silences.length === 1))
-    assert.ok(near.counters().dropped.ttl >= 20)
-    await stage.strange({ ...made, ttl: 255 })
-    assert.ok(await stage.until(() => near.sessionCounters(ends.nearSession).looped === before.looped + 20))
-    assert.equal(near.sessionCounters(ends.nearSession).echoIn, before.echoIn)
-  })
+  on(
+    `ignores forged ${family} echo replies, and loops back a peer's echo packets with a decremented TTL`,
+    at,
+    async (stage) => {
+      const { near } = stage
+      const heard = hear(stage)
+      const ends = { ...heard, ...(await connectEnds(stage)) }
+      await introduce(stage, ends)
+      near.setEcho(ends.nearSession, { intervalUs: 20_000, detectUs: 400_000 })
+      await stage.far.closeSession(ends.farSession)
+      await stage.pass(100) // Let the packets in flight return.
+      const before = near.sessionCounters(ends.nearSession)
+      const bytes = Buffer.alloc(24)
+      bytes.writeUInt32BE(NEAR_ID, 4)
+      bytes.writeUInt32BE(7, 12)
+      const made = { to: at[0], port: 3785, from: at[1], bytes, times: 20 }
+      await stage.strange({ ...made, ttl: 254 })
+      assert.ok(await stage.until(() => heard.silences.length === 1))
+      assert.ok(near.counters().dropped.ttl >= 20)
+      await stage.strange({ ...made, ttl: 255 })
+      assert.ok(await stage.until(() => near.sessionCounters(ends.nearSession).looped === before.looped + 20))
+      assert.equal(near.sessionCounters(ends.nearSession).echoIn, before.echoIn)
+    },
+  )
 
-  on(`a flood of ${family} echoes is sent back in part`, at, async (stage) => {
+  on(`rate-limits the looping of a flood of ${family} echo packets`, at, async (stage) => {
     const { near } = stage
     hear(stage)
     const { nearSession } = await connectEnds(stage)
     const flood = { to: at[0], port: 3785, from: at[1], ttl: 255, bytes: Buffer.alloc(24), times: 100 }
     for (let i = 0; i < 6; i++) await stage.strange(flood)
     const looped = () => near.sessionCounters(nearSession).looped
-    // Some may overflow the kernel's buffer before.
+    // Some packets may be lost earlier, when the socket buffer overflows.
     assert.ok(await stage.until(() => looped() >= 200 && near.counters().dropped.flood >= 50))
-    assert.ok(looped() <= 400, `${looped()} sent back`) // at most two seconds' share
+    assert.ok(looped() <= 400, `${looped()} packets were looped back`) // The rate limit for two seconds.
     await stage.strange({ ...flood, bytes: Buffer.alloc(257), times: 1 })
     assert.ok(await stage.until(() => near.counters().dropped.oversized === 1))
   })
 
-  on(`${family} echoes of who has no session are not sent back`, at, async (stage) => {
+  on(`does not loop back ${family} echo packets from a host without a session`, at, async (stage) => {
     const { near, far } = stage
     hear(stage)
     const { nearSession } = await connectEnds(stage)
-    const other = at[1].replace(/2$/, '9') // that no session has
+    const other = at[1].replace(/2$/, '9') // No session uses this address.
     await stage.strange({ to: at[0], port: 3785, from: other, ttl: 255, bytes: Buffer.alloc(24), times: 20 })
     await stage.strange({ to: at[0], port: 3785, from: at[1], ttl: 255, bytes: Buffer.alloc(24), times: 1 })
     assert.ok(await stage.until(() => near.sessionCounters(nearSession).looped === 1))
@@ -209,7 +216,7 @@ for (const [family, at] of FAMILIES) {
   })
 }
 
-on('an address that this node lacks, and an interface that does not exist, are told by name', IPV4, async (stage) => {
+on('throws noAddress for a non-local source address and noLink for a missing interface', IPV4, async (stage) => {
   const { near, at } = stage
   const [socket] = await openSockets(stage)
   assert.throws(() => near.openSession(socket, peerOf(at.far, '198.51.0.77', NEAR_ID)), isFault('noAddress'))
@@ -225,56 +232,59 @@ on('an address that this node lacks, and an interface that does not exist, are t
   near.setSession(session, SILENT, false)
 })
 
-on('echoes whose port another process has are refused, and can be had later', IPV6, async (stage) => {
-  const { near } = stage
-  const heard = hear(stage)
-  const other = createSocket({ type: 'udp6', ipv6Only: true })
-  other.bind(3785, '::')
-  await once(other, 'listening')
-  const ends = { ...heard, ...(await connectEnds(stage)) }
-  await introduce(stage, ends)
-  const echo = { intervalUs: 20_000, detectUs: 200_000 }
-  assert.throws(() => near.setEcho(ends.nearSession, echo), isFault('addressInUse'))
-  await stage.pass(400)
-  assert.deepEqual([near.sessionCounters(ends.nearSession).echoOut, near.counters().unsent, heard.silences], [0, 0, []])
-  other.close()
-  await once(other, 'close')
-  near.setEcho(ends.nearSession, echo)
-  assert.ok(await stage.until(() => near.sessionCounters(ends.nearSession).echoIn >= 5))
-})
-
 on(
-  'while IPv4 echoes come back the kernel is not asked where the peer is, which may take long',
-  IPV4,
+  'fails to enable echo while another process has the port, and succeeds once the port is free',
+  IPV6,
   async (stage) => {
     const { near } = stage
-    const ends = { ...hear(stage), ...(await connectEnds(stage)) }
+    const heard = hear(stage)
+    const other = createSocket({ type: 'udp6', ipv6Only: true })
+    other.bind(3785, '::')
+    await once(other, 'listening')
+    const ends = { ...heard, ...(await connectEnds(stage)) }
     await introduce(stage, ends)
-    const echoIn = () => near.sessionCounters(ends.nearSession).echoIn
-    near.setEcho(ends.nearSession, { intervalUs: 500_000, detectUs: 0 })
-    assert.ok(await stage.until(() => echoIn() >= 2))
-    const [mac] = execFileSync('ip', ['neigh', 'show', stage.at.far], { encoding: 'utf8' }).match(/\S+:\S+/) ?? ['']
-    const say = (is: string) => execFileSync('ip', `neigh replace ${stage.at.far} lladdr ${is} dev near`.split(' '))
-    say('02:00:00:00:00:77')
-    const before = echoIn()
-    assert.ok(await stage.until(() => echoIn() >= before + 4), 'echoes go where they came from')
-    near.setEcho(ends.nearSession, null)
-    await stage.pass(1100) // it may have moved
-    near.setEcho(ends.nearSession, { intervalUs: 20_000, detectUs: 0 })
-    const lost = near.sessionCounters(ends.nearSession)
-    assert.ok(await stage.until(() => near.sessionCounters(ends.nearSession).echoOut >= lost.echoOut + 5))
-    assert.equal(echoIn(), lost.echoIn)
-    say(mac)
-    assert.ok(await stage.until(() => echoIn() >= lost.echoIn + 5), 'asked again')
+    const echo = { intervalUs: 20_000, detectUs: 200_000 }
+    assert.throws(() => near.setEcho(ends.nearSession, echo), isFault('addressInUse'))
+    await stage.pass(400)
+    assert.deepEqual(
+      [near.sessionCounters(ends.nearSession).echoOut, near.counters().unsent, heard.silences],
+      [0, 0, []],
+    )
+    other.close()
+    await once(other, 'close')
+    near.setEcho(ends.nearSession, echo)
+    assert.ok(await stage.until(() => near.sessionCounters(ends.nearSession).echoIn >= 5))
   },
 )
 
-/** How many packet sockets this namespace has. */
+on('skips the slow neighbor table lookup while IPv4 echo packets keep returning', IPV4, async (stage) => {
+  const { near } = stage
+  const ends = { ...hear(stage), ...(await connectEnds(stage)) }
+  await introduce(stage, ends)
+  const echoIn = () => near.sessionCounters(ends.nearSession).echoIn
+  near.setEcho(ends.nearSession, { intervalUs: 500_000, detectUs: 0 })
+  assert.ok(await stage.until(() => echoIn() >= 2))
+  const [mac] = execFileSync('ip', ['neigh', 'show', stage.at.far], { encoding: 'utf8' }).match(/\S+:\S+/) ?? ['']
+  const say = (is: string) => execFileSync('ip', `neigh replace ${stage.at.far} lladdr ${is} dev near`.split(' '))
+  say('02:00:00:00:00:77')
+  const before = echoIn()
+  assert.ok(await stage.until(() => echoIn() >= before + 4), 'echo packets still go to the cached MAC address')
+  near.setEcho(ends.nearSession, null)
+  await stage.pass(1100) // After this long, the peer may have moved.
+  near.setEcho(ends.nearSession, { intervalUs: 20_000, detectUs: 0 })
+  const lost = near.sessionCounters(ends.nearSession)
+  assert.ok(await stage.until(() => near.sessionCounters(ends.nearSession).echoOut >= lost.echoOut + 5))
+  assert.equal(echoIn(), lost.echoIn)
+  say(mac)
+  assert.ok(await stage.until(() => echoIn() >= lost.echoIn + 5), 'the neighbor table is queried again')
+})
+
+/** Returns the number of packet sockets in this network namespace. */
 function packetSockets(): number {
   return readFileSync('/proc/net/packet', 'utf8').trim().split('\n').length - 1
 }
 
-on('a packet socket is there only while IPv4 echoes need it', IPV4, async (stage) => {
+on('keeps a packet socket open only while IPv4 echo needs it', IPV4, async (stage) => {
   const { near } = stage
   stage.forward('near', true)
   stage.forward('far', true)
@@ -292,8 +302,8 @@ on('a packet socket is there only while IPv4 echoes need it', IPV4, async (stage
 })
 
 for (const device of [undefined, 'near']) {
-  const where = device === undefined ? 'its session' : 'its socket'
-  on(`an interface that is made anew cuts off who was bound to the old one by ${where}`, IPV4, async (stage) => {
+  const where = device === undefined ? 'the session' : 'the socket'
+  on(`reports a session as cut off when the interface that ${where} is bound to is recreated`, IPV4, async (stage) => {
     const { near, far, at } = stage
     const { told } = hear(stage)
     const open = () => near.openSocket({ address: '0.0.0.0', port: PORT }, { ttl: 255, ...(device ? { device } : {}) })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Two wires to a namespace of its own, in which a process has the far reflex. */
+/** Fixture with two veth pairs to a separate network namespace, in which a child process runs the far BFD fast path. */
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -12,7 +12,7 @@ import type { Far, Stage } from './bfd-router-suite.ts'
 const END = join(import.meta.dirname, 'bfd-router-end.ts')
 const LONG_MS = 10_000
 
-/** Datagrams that no reflex would send: to an address and port, from an address. */
+/** Raw UDP datagrams to send, bypassing the fast path. */
 export type Strange = Readonly<{
   to: string
   port: number
@@ -24,16 +24,16 @@ export type Strange = Readonly<{
 
 export type KernelStage = Stage &
   Readonly<{
-    /** Whether the far kernel, or ours, sends on what is not for it. */
+    /** Enables or disables IPv4 forwarding on one side. */
     forward(side: 'near' | 'far', forwards: boolean): void
     strange(what: Strange): Promise<void>
-    /** The first wire goes, and another one of the same names and addresses comes. */
+    /** Deletes the first veth pair and recreates it with the same names and addresses. */
     remake(): Promise<void>
   }>
 
 type Call = (method: string, ...args: readonly unknown[]) => Promise<unknown>
 
-/** The far process; it ends with its input. */
+/** Child process that runs the far fast path. It exits when its stdin closes. */
 class End {
   readonly process: ChildProcess
   readonly #answers: ((line: string) => void)[] = []
@@ -66,7 +66,7 @@ class End {
   }
 }
 
-/** The methods of the far reflex, each a call of that name. */
+/** Returns a proxy that turns each method call into an RPC of the same name to the far fast path. */
 function farOf(call: Call): Far {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the border: bfd-router-end.ts answers to these names
   return new Proxy(
@@ -80,7 +80,10 @@ function farOf(call: Call): Far {
   ) as Far
 }
 
-/** Wires `near` to `far` and `near2` to `far2`, with one link-local address at the far end of both; `far` has a second address. */
+/**
+ * Connects `near` to `far` and `near2` to `far2`. Both far ends have the same link-local address, and `far` has a
+ * second address per IP family.
+ */
 function wire(end: End, suffixes: readonly string[]): void {
   const pid = String(end.process.pid)
   const wires = suffixes.flatMap((suffix) => [
@@ -92,7 +95,10 @@ function wire(end: End, suffixes: readonly string[]): void {
   batch([...addresses('far', 2, suffixes), ...second].join('\n'), pid)
 }
 
-/** One process does it all: starting many takes most of a test's time. */
+/**
+ * Runs the commands in a single `ip -batch` process, because one process per command would dominate the test's run
+ * time.
+ */
 function batch(commands: string, pid = String(process.pid)): void {
   execFileSync('nsenter', ['-t', pid, '-n', 'ip', '-batch', '-'], {
     input: commands,
@@ -110,7 +116,7 @@ function addresses(name: 'near' | 'far', host: number, suffixes: readonly string
   ])
 }
 
-/** Until the kernel has seen that both ends of a link are up it loses what is sent. */
+/** Waits until both ends of every link are up. Before that, the kernel drops packets. */
 async function settle(pid: string): Promise<void> {
   const endMs = performance.now() + LONG_MS
   while (!(areUp(String(process.pid)) && areUp(pid)) && performance.now() < endMs) await sleep(5)
@@ -122,7 +128,9 @@ function areUp(pid: string): boolean {
   return links.every(({ ifname, operstate }) => !/^(near|far)/.test(ifname) || operstate === 'UP')
 }
 
-/** The far process is there as soon as its namespace is another than ours. */
+/**
+ * Starts the child process and waits for its first reply, which proves that it has entered its new network namespace.
+ */
 async function openEnd(): Promise<End> {
   const end = new End()
   await end.call('told')
@@ -140,7 +148,7 @@ export async function openKernelStage(at: Readonly<Record<'near' | 'far', string
   }
   forward('near', false)
   forward('far', false)
-  // A busy machine lets threads wait: what the guard against pauses does has its own tests.
+  // Stall detection is disabled because threads are delayed on a loaded machine. It has separate tests.
   const near = openBfdReflex({ lateMs: 0 })
   return {
     near,

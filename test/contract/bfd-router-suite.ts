@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What src/lib/bfd-reflex.ts promises of sessions with routers: sockets of their own, whose packet it is, echoes. Of the
- * two reflexes the far one may be another process's.
+ * Contract tests for `BfdReflex` sessions with routers: per-session source ports, demultiplexing and the echo function.
+ * The far instance may run in another process.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -13,7 +13,7 @@ type Methods = Pick<
   BfdReflex,
   'openSocket' | 'closeSocket' | 'openSession' | 'setSession' | 'send' | 'setEcho' | 'sessionCounters' | 'closeSession'
 >
-/** The far reflex, whose answers take their time. */
+/** Asynchronous interface to the far BFD fast path, which may run in another process. */
 export type Far = {
   [Name in keyof Methods]: (...args: Parameters<Methods[Name]>) => Promise<ReturnType<Methods[Name]>>
 } & Readonly<{ told(): Promise<readonly BfdArrival[]> }>
@@ -21,11 +21,11 @@ export type Far = {
 export type Stage = Readonly<{
   near: BfdReflex
   far: Far
-  /** Their addresses. */
+  /** IP addresses of the two instances. */
   at: Readonly<Record<'near' | 'far', string>>
   nowMs(): number
   pass(ms: number): Promise<void>
-  /** Lets time pass until the condition holds; false: it does not within a time that is long here. */
+  /** Advances time until the condition holds. Returns false on timeout. */
   until(condition: () => boolean | Promise<boolean>): Promise<boolean>
   close(): Promise<void>
 }>
@@ -36,7 +36,7 @@ export const FAR_ID = 0x0a0b_0c0d
 export const NOTHING = new Uint8Array(0)
 export const SILENT: BfdSession = { packet: NOTHING, intervalUs: 0, detectMult: 3, detectUs: 0, expected: NOTHING }
 
-/** 24 bytes that say `word`, to a session with this discriminator. */
+/** Returns a 24-byte packet that carries `marker` and is addressed to the session with the given discriminator. */
 export function packet(word: number, discriminator: number): Uint8Array {
   const bytes = Buffer.alloc(24)
   bytes.writeUInt32BE(word, 4)
@@ -50,7 +50,7 @@ export function wildcard(address: string): string {
 
 export type Heard = Readonly<{ told: BfdArrival[]; silences: string[] }>
 
-/** Notes what the near reflex tells. */
+/** Records the packets and timeouts that the near fast path reports. */
 export function hear({ near }: Pick<Stage, 'near'>): Heard {
   const told: BfdArrival[] = []
   const silences: string[] = []
@@ -65,13 +65,13 @@ export function hear({ near }: Pick<Stage, 'near'>): Heard {
 
 type Ends = Heard & Readonly<{ nearSocket: ReflexId; nearSession: ReflexId; farSocket: ReflexId; farSession: ReflexId }>
 
-/** Of the session's end at `own` with that at `to`. */
+/** Returns the configuration of a single-hop BFD session from address `source` to address `to`. */
 export function peerOf(to: string, own: string, discriminator: number): BfdPeer {
   const port = { address: to, port: PORT }
   return { to: port, remotePort: null, discriminator, minTtl: 255, source: { address: own } }
 }
 
-/** A session of each with the other, over one hop, that says nothing yet. */
+/** Opens an idle single-hop session in each direction. */
 async function connect(stage: Stage, changes: Partial<BfdPeer> = {}): Promise<Ends> {
   const { near, far, at } = stage
   const heard = hear(stage)
@@ -82,11 +82,14 @@ async function connect(stage: Stage, changes: Partial<BfdPeer> = {}): Promise<En
   return { ...heard, nearSocket, nearSession, farSocket, farSession }
 }
 
-/** Each has heard the other, and has had orders since, as a session that is Up. */
+/** Exchanges one packet in each direction and then reconfigures both sessions, as happens when a session comes Up. */
 export async function introduce(stage: Stage, { nearSession, farSession, told }: Ends): Promise<void> {
   stage.near.send(nearSession, packet(1, 0))
   await stage.far.send(farSession, packet(1, 0))
-  assert.ok(await stage.until(async () => told.length > 0 && (await stage.far.told()).length > 0), 'both heard')
+  assert.ok(
+    await stage.until(async () => told.length > 0 && (await stage.far.told()).length > 0),
+    'both ends receive a packet',
+  )
   stage.near.setSession(nearSession, SILENT, false)
   await stage.far.setSession(farSession, SILENT, false)
 }
@@ -97,9 +100,10 @@ function hasBoth({ echoIn, looped }: BfdSessionCounters): boolean {
 
 const NONE: BfdSessionCounters = { controlIn: 0, controlOut: 0, echoIn: 0, echoOut: 0, looped: 0 }
 
+/** Registers the contract tests for BFD sessions with routers, for one implementation of the fast path. */
 export function bfdRouterContract(name: string, open: () => Promise<Stage>): void {
   const on = (title: string, body: (stage: Stage) => Promise<void>): void => {
-    void test(`${name}: ${title}`, async () => {
+    void test(`BFD fast path (${name}) ${title}`, async () => {
       const stage = await open()
       try {
         await body(stage)
@@ -109,7 +113,7 @@ export function bfdRouterContract(name: string, open: () => Promise<Stage>): voi
     })
   }
 
-  on('each session sends from its own address and a port that no other has, and hears on the socket', async (stage) => {
+  on("sends from each session's source address and unique port, and receives on the shared socket", async (stage) => {
     const { near, far, at } = stage
     const { nearSocket, nearSession, farSession, told } = await connect(stage)
     const sessions = [nearSession]
@@ -131,7 +135,7 @@ export function bfdRouterContract(name: string, open: () => Promise<Stage>): voi
     assert.notEqual(told[0]?.from.port, PORT)
   })
 
-  on('the discriminator says which of two sessions a packet is for; without one the address does', async (stage) => {
+  on('demultiplexes packets by discriminator, or by address if the discriminator is zero', async (stage) => {
     const { near, far, at } = stage
     const { nearSocket, nearSession, farSession, told } = await connect(stage)
     const other = near.openSession(nearSocket, peerOf(at.far, at.near, NEAR_ID + 1))
@@ -145,7 +149,7 @@ export function bfdRouterContract(name: string, open: () => Promise<Stage>): voi
       const before = told.length
       await far.send(farSession, packet(7, discriminator))
       assert.ok(await stage.until(() => told.length > before))
-      assert.ok(sessions.includes(told[before]?.session ?? null), `to ${discriminator}`)
+      assert.ok(sessions.includes(told[before]?.session ?? null), `discriminator ${discriminator}`)
     }
     near.closeSession(nearSession)
     near.closeSession(other)
@@ -155,7 +159,7 @@ export function bfdRouterContract(name: string, open: () => Promise<Stage>): voi
     assert.equal(told[before]?.session, null)
   })
 
-  on('each session counts its own packets', async (stage) => {
+  on('counts packets per session', async (stage) => {
     const { near, far, at } = stage
     const { nearSocket, nearSession, farSession, told } = await connect(stage)
     const other = near.openSession(nearSocket, peerOf(at.far, at.near, NEAR_ID + 1))
@@ -176,19 +180,22 @@ export function bfdRouterContract(name: string, open: () => Promise<Stage>): voi
     [253, 254, false],
   ]
   for (const [ttl, minTtl, isHeard] of HOPS) {
-    on(`what comes with TTL ${ttl} is ${isHeard ? 'heard' : 'dropped'} where ${minTtl} is asked for`, async (stage) => {
-      const { near, far, at } = stage
-      const { told, farSocket } = await connect(stage, { minTtl })
-      await far.closeSocket(farSocket)
-      const socket = await far.openSocket({ address: wildcard(at.far), port: PORT }, { ttl })
-      const session = await far.openSession(socket, peerOf(at.near, at.far, FAR_ID))
-      await far.send(session, packet(7, NEAR_ID))
-      assert.ok(await stage.until(() => told.length === 1 || near.counters().dropped.ttl === 1))
-      assert.deepEqual([told.length, near.counters().dropped.ttl], isHeard ? [1, 0] : [0, 1])
-    })
+    on(
+      `handles a packet with TTL ${ttl} as ${isHeard ? 'heard' : 'dropped'} when the minimum TTL is ${minTtl}`,
+      async (stage) => {
+        const { near, far, at } = stage
+        const { told, farSocket } = await connect(stage, { minTtl })
+        await far.closeSocket(farSocket)
+        const socket = await far.openSocket({ address: wildcard(at.far), port: PORT }, { ttl })
+        const session = await far.openSession(socket, peerOf(at.near, at.far, FAR_ID))
+        await far.send(session, packet(7, NEAR_ID))
+        assert.ok(await stage.until(() => told.length === 1 || near.counters().dropped.ttl === 1))
+        assert.deepEqual([told.length, near.counters().dropped.ttl], isHeard ? [1, 0] : [0, 1])
+      },
+    )
   }
 
-  on('our echoes come back, and that none does is told once', async (stage) => {
+  on('receives its echo packets back and reports an echo timeout once', async (stage) => {
     const { near, far } = stage
     const ends = await connect(stage)
     const { nearSession, farSession, silences } = ends
@@ -203,7 +210,7 @@ export function bfdRouterContract(name: string, open: () => Promise<Stage>): voi
     const stoppedMs = stage.nowMs()
     await far.closeSession(farSession)
     assert.ok(await stage.until(() => silences.length > 0), 'silence')
-    assert.ok(stage.nowMs() - stoppedMs >= 380, 'the detection time')
+    assert.ok(stage.nowMs() - stoppedMs >= 380, 'the timeout is not reported before the detection time')
     await stage.pass(600)
     assert.deepEqual(silences, [`${nearSession} no echo`])
     near.setEcho(nearSession, { intervalUs: 20_000, detectUs: 100_000 })
@@ -215,7 +222,7 @@ export function bfdRouterContract(name: string, open: () => Promise<Stage>): voi
     assert.equal(silences.length, 2)
   })
 
-  on('both may send echoes at once, and each counts its own', async (stage) => {
+  on('lets both ends send echo packets at once and counts them separately', async (stage) => {
     const { near, far } = stage
     const ends = await connect(stage)
     const { nearSession, farSession } = ends
@@ -226,7 +233,7 @@ export function bfdRouterContract(name: string, open: () => Promise<Stage>): voi
     assert.ok(await stage.until(async () => hasBoth(await far.sessionCounters(farSession))))
   })
 
-  on('over many hops nothing is sent back', async (stage) => {
+  on('does not loop back echo packets on a multihop session', async (stage) => {
     const { near, far } = stage
     const ends = await connect(stage, { minTtl: 254 })
     const { nearSession, farSession } = ends
@@ -238,7 +245,7 @@ export function bfdRouterContract(name: string, open: () => Promise<Stage>): voi
     assert.equal((await far.sessionCounters(farSession)).echoIn, 0)
   })
 
-  on('a link-local address without an interface, and a source of the other family, are refused', async (stage) => {
+  on('rejects a link-local peer without an interface, and a source address of the other IP family', async (stage) => {
     const { near, at } = stage
     const isIpv6 = at.near.includes(':')
     const socket = near.openSocket({ address: wildcard(at.near), port: PORT }, { ttl: 255 })

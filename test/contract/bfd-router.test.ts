@@ -36,7 +36,7 @@ function simulated(at: Readonly<Record<'near' | 'far', string>>): () => Promise<
   }
 }
 
-/** As if it were in another process. */
+/** Wraps a simulated fast path in the asynchronous interface of one that runs in another process. */
 function waiting(reflex: SimBfdReflex): Far {
   const told: Awaited<ReturnType<Far['told']>>[number][] = []
   reflex.listen({ onPacket: (arrival) => told.push(arrival), onSilence: () => undefined, onPaused: () => undefined })
@@ -56,5 +56,5 @@ function waiting(reflex: SimBfdReflex): Far {
 bfdRouterContract('simulated', simulated({ near: '192.0.2.1', far: '192.0.2.2' }))
 bfdRouterContract('simulated, IPv6', simulated({ near: '2001:db8::1', far: '2001:db8::2' }))
 
-test('sessions with routers on Linux (bfd-router-kernel.ts, in a network namespace)', () =>
+test('BFD fast path handles router sessions and echo packets on Linux, in a network namespace', () =>
   runTestsInNamespace(join(import.meta.dirname, 'bfd-router-kernel.ts')))

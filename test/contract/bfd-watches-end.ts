@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A process that watches another, for bfd-watches.test.ts: argv has its address, the other's, the key in
- * hex, and the number of its start, without which that is its address, as the other's is. It
- * prints what it is told, a line each, and does what it reads: `busy` (no turn of the loop for a second), `close`,
- * `exit` (with all open). As a worker it does nothing but watch.
+ * Child process that runs one BFD mesh session for bfd-mesh.test.ts.
+ *
+ * The arguments are the local address, the peer's address, the key in hex and an optional instance ID. The instance ID
+ * defaults to the local address, and the peer's ID is its address. The process prints one line per event and reads
+ * commands from stdin: `busy` blocks the event loop for a second, `close` closes the mesh, and `exit` exits without
+ * closing it. As a worker thread, it only runs the session.
  */
 import { createInterface } from 'node:readline'
 import { isMainThread } from 'node:worker_threads'

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Speakers that watch each other through the kernel's loopback, each in a process of its own. */
+/** Tests BFD mesh sessions between speakers in separate processes, over the loopback interface. */
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -19,11 +19,14 @@ execFileSync(join(import.meta.dirname, '../../tools/build-native'))
 const END = join(import.meta.dirname, 'bfd-watches-end.ts')
 const KEY = '00112233'
 const LONG_MS = 15_000
-/** Addresses of the loopback network that no other process of this machine has picked; new ones for each test. */
+/**
+ * Each test gets fresh loopback addresses. The prefix derives from the PID, so that concurrent test processes do not
+ * collide.
+ */
 let last = 0
 const newAddress = (): string => `127.80.${process.pid % 250}.${++last}`
 
-/** The other speaker, a process; it ends with this one. */
+/** The peer speaker, in a child process that exits with this process. */
 class Other {
   readonly lines: string[] = []
   readonly process: ChildProcess
@@ -38,7 +41,7 @@ class Other {
     this.process.stdin?.write(`${line}\n`)
   }
 
-  /** What it said of us since it started. */
+  /** Session events that the peer has printed since it started. */
   get reports(): string[] {
     return this.lines.filter((line) => line !== 'ready' && line !== 'done')
   }
@@ -59,7 +62,7 @@ type Scene = Readonly<{ watches: Watches; reports: string[]; other: Other; at: s
 async function until(condition: () => boolean, what: string, limitMs = LONG_MS): Promise<void> {
   const endMs = performance.now() + limitMs
   while (!condition()) {
-    if (performance.now() > endMs) assert.fail(`not within ${limitMs} ms: ${what}`)
+    if (performance.now() > endMs) assert.fail(`timed out after ${limitMs} ms waiting until ${what}`)
     await sleep(5)
   }
 }
@@ -93,56 +96,56 @@ function on(title: string, body: (scene: Scene) => Promise<void>, otherKey = KEY
 }
 
 const bothUp = ({ watches, other }: Scene) =>
-  until(() => watches.isUp('other') && other.lines.includes('up'), 'both are Up')
+  until(() => watches.isUp('other') && other.lines.includes('up'), 'both sessions are Up')
 
-on('one that is killed is lost in its detection time', async (scene) => {
+on('BFD mesh reports a killed peer as lost after the detection time', async (scene) => {
   await bothUp(scene)
   await sleep(300)
   scene.other.kill('SIGKILL')
   const sinceMs = performance.now()
-  await until(() => scene.reports.length > 1, 'it is lost')
+  await until(() => scene.reports.length > 1, 'the peer is lost')
   const tookMs = performance.now() - sinceMs
   assert.deepEqual(scene.reports, ['up', 'lost'])
-  // 4 × 100 ms, and twice that for a machine with other things to do.
+  // The detection time is 4 × 100 ms. The upper bound leaves twice that as slack for a loaded machine.
   assert.ok(tookMs > 200 && tookMs < 1200, `${tookMs} ms`)
 })
 
-on('while the loops of both stand still for a second, neither is lost', async (scene) => {
+on('BFD mesh stays Up while both event loops are blocked for a second', async (scene) => {
   await bothUp(scene)
   await sleep(300)
   scene.other.tell('busy')
   const endMs = performance.now() + 1000
   while (performance.now() < endMs);
-  await until(() => scene.other.lines.includes('done'), 'the other is no longer busy')
+  await until(() => scene.other.lines.includes('done'), "the peer's event loop runs again")
   await sleep(600)
   assert.deepEqual([scene.reports, scene.other.reports.filter((line) => line !== 'paused')], [['up'], ['up']])
   assert.equal(scene.watches.isUp('other'), true)
 })
 
-on('one that is stopped for 2 s is lost, and itself takes nobody for lost', async (scene) => {
+on('BFD mesh reports a peer suspended for 2 s as lost, and the resumed peer reports no loss', async (scene) => {
   await bothUp(scene)
   await sleep(300)
   scene.other.kill('SIGSTOP')
   await sleep(2000)
   assert.deepEqual(scene.reports, ['up', 'lost'])
   scene.other.kill('SIGCONT')
-  await until(() => scene.watches.isUp('other'), 'it is Up again')
+  await until(() => scene.watches.isUp('other'), 'the session is Up again')
   await sleep(600)
   assert.ok(scene.other.reports.includes('paused'))
   assert.deepEqual(scene.other.reports.filter((line) => line !== 'paused').slice(0, 2), ['up', 'up'])
   assert.ok(!scene.other.reports.includes('lost'))
 })
 
-test('two that are stopped together, as on a machine that sleeps, take each other for alive when they go on', async () => {
+test('BFD mesh stays Up when both speakers are suspended and resumed together', async () => {
   const [at, there] = [newAddress(), newAddress()]
   const both = [new Other(at, there), new Other(there, at)]
   try {
-    await until(() => both.every(({ lines }) => lines.includes('up')), 'both are Up')
+    await until(() => both.every(({ lines }) => lines.includes('up')), 'both sessions are Up')
     await sleep(300)
     for (const one of both) one.kill('SIGSTOP')
     await sleep(1500)
     for (const one of both) one.kill('SIGCONT')
-    await until(() => both.every(({ lines }) => lines.includes('paused')), 'both notice it')
+    await until(() => both.every(({ lines }) => lines.includes('paused')), 'both speakers detect the pause')
     await sleep(1000)
     for (const { reports } of both)
       assert.deepEqual(
@@ -154,41 +157,44 @@ test('two that are stopped together, as on a machine that sleeps, take each othe
   }
 })
 
-on('one that takes its leave is not lost', async (scene) => {
+on('BFD mesh does not report a peer that shuts down gracefully as lost', async (scene) => {
   await bothUp(scene)
   scene.other.tell('close')
-  await until(() => !scene.watches.isUp('other'), 'its session is down')
+  await until(() => !scene.watches.isUp('other'), 'the session is down')
   await sleep(1000)
   assert.deepEqual(scene.reports, ['up'])
 })
 
 on(
-  'one with another key is never Up, and its packets are counted',
+  'BFD mesh never comes Up with a peer that has another key, and counts its packets',
   async ({ watches, reports, other }) => {
-    await until(() => watches.counters().unproven > 0, 'its packets come')
+    await until(() => watches.counters().unproven > 0, 'unauthenticated packets arrive')
     await sleep(300)
     assert.deepEqual([watches.isUp('other'), reports, other.reports], [false, [], []])
   },
   'ffff',
 )
 
-on('one that starts again is heard when its new number is known', async (scene) => {
+on('BFD mesh accepts a restarted peer once its new instance ID is known', async (scene) => {
   await bothUp(scene)
   scene.other.kill('SIGKILL')
   await once(scene.other.process, 'exit')
   const start = 'again'
   const again = new Other(scene.there, scene.at, KEY, start)
   try {
-    await until(() => scene.watches.counters().unproven > 0 && !scene.watches.isUp('other'), 'it is not heard')
+    await until(
+      () => scene.watches.counters().unproven > 0 && !scene.watches.isUp('other'),
+      "the restarted peer's packets are rejected",
+    )
     scene.watches.set([{ name: 'other', address: scene.there, port: 7947, start }])
-    await until(() => scene.watches.isUp('other') && again.lines.includes('up'), 'it is Up again')
+    await until(() => scene.watches.isUp('other') && again.lines.includes('up'), 'the session is Up again')
     assert.deepEqual(scene.reports, ['up', 'lost', 'up'])
   } finally {
     await again.end()
   }
 })
 
-test('a reflex may be closed by whom it tells something', async () => {
+test('BFD fast path can be closed from within a listener callback', async () => {
   const address = newAddress()
   const reflex = openBfdReflex()
   const socket = reflex.openSocket({ address, port: 7947 }, { ttl: 255 })
@@ -204,34 +210,34 @@ test('a reflex may be closed by whom it tells something', async () => {
   const state = { packet: Uint8Array.of(1), intervalUs: 1000, detectMult: 3, detectUs: 2000, expected: nothing }
   reflex.setSession(session, state, true)
   const endMs = performance.now() + 50
-  while (performance.now() < endMs); // several events wait
+  while (performance.now() < endMs); // Let several events queue up.
   await sleep(50)
   assert.equal(told, 1)
 })
 
-on('a process may end with all open', async (scene) => {
+on('a process exits cleanly while its BFD mesh is open', async (scene) => {
   await bothUp(scene)
   scene.other.tell('exit')
   const [code] = await once(scene.other.process, 'exit')
   assert.equal(code, 0)
 })
 
-test('a worker may be terminated with all open, and this process has no thread of it left', async () => {
+test('terminating a worker with an open BFD mesh stops the native thread', async () => {
   for (let times = 0; times < 3; times++) {
     const worker = new Worker(END, { argv: [newAddress(), newAddress(), KEY] })
-    await until(() => threads('bfd-reflex').length === 1, 'its thread runs')
+    await until(() => threads('bfd-reflex').length === 1, 'the native thread runs')
     await worker.terminate()
-    await until(() => threads('bfd-reflex').length === 0, 'its thread is gone')
+    await until(() => threads('bfd-reflex').length === 0, 'the native thread has exited')
   }
 })
 
-test('a reflex with nothing to do does not wake up; closed, its thread is gone', async () => {
+test('BFD fast path thread does not wake up while idle and exits on close()', async () => {
   for (let times = 0; times < 20; times++) {
     const reflex = openBfdReflex()
     assert.equal(threads('bfd-reflex').length, 1)
     reflex.close()
-    // The kernel may show it for a moment after it was waited for.
-    await until(() => threads('bfd-reflex').length === 0, 'its thread is gone')
+    // The thread may remain in /proc for a moment after it has been joined.
+    await until(() => threads('bfd-reflex').length === 0, 'the native thread has exited')
   }
   const reflex = openBfdReflex()
   reflex.openSocket({ address: newAddress(), port: 7947 }, { ttl: 255 })
@@ -242,7 +248,7 @@ test('a reflex with nothing to do does not wake up; closed, its thread is gone',
   reflex.close()
 })
 
-test('where this process may ask for it, its thread goes before all that is not real-time', async () => {
+test('BFD fast path thread uses real-time scheduling if the process is permitted to', async () => {
   const reflex = openBfdReflex()
   await sleep(100)
   const [thread = ''] = threads('bfd-reflex')
@@ -252,19 +258,19 @@ test('where this process may ask for it, its thread goes before all that is not 
   reflex.close()
 })
 
-/** How often the reflex's thread has waited. */
+/** Returns the number of voluntary context switches of each fast path thread. */
 function switches(): string[] {
   return threads('bfd-reflex').map((thread) => fieldOf(thread, 'voluntary_ctxt_switches'))
 }
 
-/** The /proc directories of this process's threads of that name. */
+/** Returns the /proc directories of this process's threads with the given name. */
 function threads(name: string): string[] {
   const all = readdirSync('/proc/self/task').map((id) => `/proc/self/task/${id}`)
   return all.filter((thread) => {
     try {
       return readFileSync(`${thread}/comm`, 'utf8').trim() === name
     } catch {
-      return false // it has ended since
+      return false // The thread has exited in the meantime.
     }
   })
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The probes of members against real servers on loopback. What they may answer is in health-probe.test.ts. */
+/**
+ * Tests the health checks of fleet members against real servers on loopback. health-probe.test.ts covers the range of
+ * possible responses.
+ */
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -21,7 +24,7 @@ const HTTP: HealthCheck = {
   fails: 3,
 }
 const TCP: HealthCheck = { ...HTTP, probe: { type: 'tcp', port: null } }
-/** Far more than any of this takes. */
+/** Generous upper bound for every wait in this file. */
 const LIMIT_MS = 20_000
 
 async function serve(context: TestContext, onConnection: (socket: Socket) => void): Promise<string> {
@@ -44,7 +47,7 @@ const answers = (status: string) => (socket: Socket) =>
   void socket.once('data', () => socket.end(`HTTP/1.1 ${status}\r\nContent-Length: 0\r\n\r\n`))
 const silent = (socket: Socket) => void socket.resume()
 
-/** A port where nobody listens. */
+/** Returns the address and port of a loopback endpoint on which nothing listens. */
 async function closedPlace(): Promise<string> {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -63,7 +66,7 @@ function open(context: TestContext, members: Readonly<Record<string, ProbedMembe
 
 async function until(isSo: () => boolean): Promise<void> {
   for (const endMs = performance.now() + LIMIT_MS; !isSo(); await sleep(10))
-    assert.ok(performance.now() < endMs, `not within ${LIMIT_MS} ms`)
+    assert.ok(performance.now() < endMs, `timed out after ${LIMIT_MS} ms`)
 }
 
 async function judged(prober: Prober, key: string): Promise<Pick<Sighting, 'health' | 'why'>> {
@@ -73,24 +76,24 @@ async function judged(prober: Prober, key: string): Promise<Pick<Sighting, 'heal
 }
 
 const CASES: readonly (readonly [string, HealthCheck, ((socket: Socket) => void) | null, string])[] = [
-  ['HTTP, 200', HTTP, answers('200 OK'), ''],
-  ['HTTP, 500', HTTP, answers('500 Internal Server Error'), 'the answer has status 500'],
-  ['HTTP, a redirect', HTTP, answers('302 Found\r\nLocation: /'), 'the answer has status 302'],
-  ['HTTP, no answer', { ...HTTP, timeoutMs: 300 }, silent, 'no answer within 300 ms'],
-  ['HTTP, nobody listens', HTTP, null, 'nobody listens there'],
-  ['TCP, accepted', TCP, silent, ''],
-  ['TCP, nobody listens', TCP, null, 'nobody listens there'],
+  ['an HTTP server that returns 200', HTTP, answers('200 OK'), ''],
+  ['an HTTP server that returns 500', HTTP, answers('500 Internal Server Error'), 'the answer has status 500'],
+  ['an HTTP server that redirects', HTTP, answers('302 Found\r\nLocation: /'), 'the answer has status 302'],
+  ['an HTTP server that never responds', { ...HTTP, timeoutMs: 300 }, silent, 'no answer within 300 ms'],
+  ['a closed HTTP port', HTTP, null, 'nobody listens there'],
+  ['a TCP port that accepts connections', TCP, silent, ''],
+  ['a closed TCP port', TCP, null, 'nobody listens there'],
 ]
 
 for (const [name, check, onConnection, why] of CASES) {
-  test(`${name}: ${why === '' ? 'up' : `down, because ${why}`}`, async (context) => {
+  test(`Prober reports ${name} as ${why === '' ? 'up' : `down (${why})`}`, async (context) => {
     const place = onConnection ? await serve(context, onConnection) : await closedPlace()
     const prober = open(context, { member: { check, places: [place], tenant: '' } })
     assert.deepEqual(await judged(prober, 'member'), { health: why === '' ? 'up' : 'down', why })
   })
 }
 
-test('a dead node is not a dead cluster: after a failure the next place is probed', async (context) => {
+test('Prober tries the next endpoint after a failure, so one dead node does not mark a cluster down', async (context) => {
   const places = [await closedPlace(), await closedPlace(), await serve(context, answers('200 OK'))]
   const prober = open(context, { member: { check: HTTP, places, tenant: '' } })
   assert.deepEqual(await judged(prober, 'member'), { health: 'up', why: '' })
@@ -113,7 +116,7 @@ test('Prober starts a probe that became due during the previous one as soon as t
   await until(() => sockets.length === 2)
 })
 
-test('600 members that never answer delay no other, and only 500 of them are probed at once', async (context) => {
+test('Prober caps concurrent probes of 600 unresponsive members at 500 without delaying a healthy member', async (context) => {
   let [hanging, most, ended] = [0, 0, 0]
   const black = await serve(context, (socket) => {
     most = Math.max(most, ++hanging)
@@ -134,7 +137,7 @@ test('600 members that never answer delay no other, and only 500 of them are pro
   await until(() => whys().every((why) => why === 'no answer within 3000 ms'))
   most = 0
   let before = { good, ended }
-  // Three probes of the good one while all places of the slow ones are taken, and none becomes free.
+  // Wait for three probes of the healthy member while the slow members occupy all their slots and none is released.
   await until(() => {
     if (ended !== before.ended || hanging < 500) before = { good, ended }
     return good >= before.good + 3
@@ -142,7 +145,10 @@ test('600 members that never answer delay no other, and only 500 of them are pro
   assert.equal(most, 500)
 })
 
-/** Accepts nothing while it is stopped, and the kernel then drops what does not fit into its queue of two. */
+/**
+ * Starts a TCP server in a child process. While the process is suspended, the kernel drops connections beyond its
+ * accept queue of two.
+ */
 async function startStoppable(context: TestContext): Promise<{ child: ChildProcess; port: number }> {
   const script = `const server = require('node:net').createServer((socket) => socket.on('error', () => {}).resume())
     server.listen({ host: '127.0.0.1', port: 0, backlog: 1 }, () => console.log(server.address().port))`
@@ -152,7 +158,7 @@ async function startStoppable(context: TestContext): Promise<{ child: ChildProce
   return { child, port: Number(port) }
 }
 
-test('a witness is reached while it answers, and again after a pause', async (context) => {
+test('Witness becomes unreachable when the server stops accepting connections and recovers when it resumes', async (context) => {
   const { child, port } = await startStoppable(context)
   const changes: boolean[] = []
   const onChange = () => void changes.push(witness.isReached)
@@ -169,7 +175,7 @@ test('a witness is reached while it answers, and again after a pause', async (co
   assert.deepEqual(changes, [true, false, true])
 })
 
-test('a witness that refuses the connection is reached', async (context) => {
+test('Witness treats a refused connection as reachable', async (context) => {
   const port = Number((await closedPlace()).split(':')[1])
   const witness = new Witness({ address: '127.0.0.1', port, clock: systemClock, onChange: () => {} })
   context.after(() => witness.close())

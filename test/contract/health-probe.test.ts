@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The prober against real servers on loopback: good ones, and such as answer whatever comes to their mind. */
+/** Tests the HTTP health probe against real servers on loopback, both well-behaved and misbehaving. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -20,7 +20,7 @@ const NO_ANSWER = `no answer within ${TIMEOUT_MS} ms`
 const TOO_LARGE = 'the head of the answer is too large'
 const NO_HTTP = 'the answer is not HTTP'
 
-/** A server that answers as soon as it is asked. */
+/** Starts a TCP server that calls `respond` as soon as request data arrives. */
 async function serve(context: TestContext, answer: Answer, [host, wanted] = ['127.0.0.1', 0]) {
   const sockets = new Set<Socket>()
   const asked: string[] = []
@@ -43,7 +43,7 @@ async function serve(context: TestContext, answer: Answer, [host, wanted] = ['12
   return { port: bound.port, asked, sockets, close }
 }
 
-/** The prober keeps no connection. */
+/** Resolves when the socket closes. The probe must not keep any connection open. */
 const closed = (socket: Socket) =>
   new Promise<void>((resolve) => void (socket.destroyed ? resolve() : socket.resume().once('close', () => resolve())))
 
@@ -60,7 +60,7 @@ const saysAndStays =
     void socket.write(text, 'latin1')
 const status = (line: string, more = ''): Answer => says(`HTTP/1.1 ${line}\r\nContent-Length: 0\r\n${more}\r\n`)
 
-/** Says it again and again, until the other side has enough. */
+/** Sends `first`, then `piece` every `everyMs` until the client closes the connection. */
 const repeats = (first: string, piece: string, everyMs: number): Answer => {
   return (socket) => {
     socket.write(first)
@@ -73,45 +73,49 @@ const ANSWERS: [string, Answer, string][] = [
   ['200', says(GOOD), 'ok'],
   ['200 on a connection that stays open', saysAndStays(GOOD), 'ok'],
   ['200 without a body', status('200 OK'), 'ok'],
-  ['200 with words of its own', status('200 All is well'), 'ok'],
-  ['200 by HTTP/1.0, to the end of the connection', says('HTTP/1.0 200 OK\r\n\r\nfine'), 'ok'],
-  ['200 in chunks', says('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n'), 'ok'],
-  ['200 after 100', says(`HTTP/1.1 100 Continue\r\n\r\n${GOOD}`), 'ok'],
-  ['200 with half of its body', says('HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nhalf'), 'ok'],
+  ['200 with a custom reason phrase', status('200 All is well'), 'ok'],
+  ['an HTTP/1.0 200 that ends with the connection', says('HTTP/1.0 200 OK\r\n\r\nfine'), 'ok'],
+  ['200 with a chunked body', says('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n'), 'ok'],
+  ['200 after 100 Continue', says(`HTTP/1.1 100 Continue\r\n\r\n${GOOD}`), 'ok'],
+  ['200 with a truncated body', says('HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nhalf'), 'ok'],
   ['200 with a body that is never sent', saysAndStays('HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n'), 'ok'],
-  ['200 and then nonsense', says('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nnonsense'), 'ok'],
-  ['200 and two lengths', says('HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 3\r\n\r\nok'), 'ok'],
+  ['200 with malformed chunks', says('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nnonsense'), 'ok'],
+  [
+    '200 with two Content-Length headers',
+    says('HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 3\r\n\r\nok'),
+    'ok',
+  ],
   ['204', status('204 No Content'), 'the answer has status 204'],
   ['302', status('302 Found', 'Location: http://127.0.0.1:1/\r\n'), 'the answer has status 302'],
   ['404', status('404 Not Found'), 'the answer has status 404'],
   ['503', status('503 Service Unavailable'), 'the answer has status 503'],
   ['101', status('101 Switching Protocols', 'Upgrade: x\r\nConnection: upgrade\r\n'), 'the answer has status 101'],
-  ['nothing, ever', () => undefined, NO_ANSWER],
-  ['a head, byte by byte', repeats('HTTP/1.1 200 OK\r\n', 'x', 5), NO_ANSWER],
-  ['100 without end', repeats('', 'HTTP/1.1 100 Continue\r\n\r\n'.repeat(50), 1), TOO_LARGE],
-  ['the end at once', (socket) => void socket.end(), CLOSED],
-  ['a reset', (socket) => void socket.resetAndDestroy(), CLOSED],
-  ['half a head', says('HTTP/1.1 200 OK\r\nContent-Le'), CLOSED],
-  ['a head of a megabyte', says(`HTTP/1.1 200 OK\r\nX: ${'x'.repeat(2 ** 20)}\r\n\r\n`), TOO_LARGE],
-  ['a head of a hundred thousand fields', says(`HTTP/1.1 200 OK\r\n${'A: b\r\n'.repeat(100_000)}\r\n`), TOO_LARGE],
+  ['nothing', () => undefined, NO_ANSWER],
+  ['headers that trickle in byte by byte', repeats('HTTP/1.1 200 OK\r\n', 'x', 5), NO_ANSWER],
+  ['an endless series of 100 Continue', repeats('', 'HTTP/1.1 100 Continue\r\n\r\n'.repeat(50), 1), TOO_LARGE],
+  ['an immediate close', (socket) => void socket.end(), CLOSED],
+  ['a TCP reset', (socket) => void socket.resetAndDestroy(), CLOSED],
+  ['truncated headers', says('HTTP/1.1 200 OK\r\nContent-Le'), CLOSED],
+  ['a header of 1 MiB', says(`HTTP/1.1 200 OK\r\nX: ${'x'.repeat(2 ** 20)}\r\n\r\n`), TOO_LARGE],
+  ['100,000 headers', says(`HTTP/1.1 200 OK\r\n${'A: b\r\n'.repeat(100_000)}\r\n`), TOO_LARGE],
   ['garbage', says('\0\x01\xff garbage'), NO_HTTP],
   ['TLS', says('\x15\x03\x01\0\x02\x02\x46'), NO_HTTP],
   ['status 2000', says('HTTP/1.1 2000 OK\r\n\r\n'), NO_HTTP],
 ]
 
 for (const [name, answer, expected] of ANSWERS) {
-  test(`probe: answered with ${name}`, async (context) => {
+  test(`HTTP probe classifies a server that responds with ${name}`, async (context) => {
     const { port, sockets } = await serve(context, answer)
     const startMs = performance.now()
     const result = await probeAt(port)
     assert.deepEqual(result, expected === 'ok' ? { ok: true } : { ok: false, reason: expected })
-    // Generous for a busy machine, and far below what anything unbounded would take.
+    // The bound is generous for a loaded machine, yet far below the duration of an unbounded probe.
     assert.ok(performance.now() - startMs < TIMEOUT_MS + 3000)
     await Promise.all([...sockets].map(closed))
   })
 }
 
-test('probe: an answer without end is cut off after its bound', async (context) => {
+test('HTTP probe stops reading an endless body at the size limit', async (context) => {
   let sent = 0
   const piece = Buffer.alloc(MOST_ANSWER_BYTES)
   const { port } = await serve(context, (socket) => {
@@ -123,11 +127,11 @@ test('probe: an answer without end is cut off after its bound', async (context) 
     more()
   })
   assert.deepEqual(await probeAt(port), { ok: true })
-  // What two kernels buffer between the sides was sent, too.
+  // The count includes the data that sits in the socket buffers of both sides.
   assert.ok(sent < 50 * 2 ** 20, `${sent} bytes`)
 })
 
-test('probe: asks for the path, by the address, and asks nothing else', async (context) => {
+test('HTTP probe sends one GET for the path, with the address as Host and minimal headers', async (context) => {
   const { port, asked } = await serve(context, says(GOOD), ['::1', 0])
   assert.deepEqual(await probeAt(port, '/healthz', '::1'), { ok: true })
   assert.equal(asked.length, 1)
@@ -136,13 +140,13 @@ test('probe: asks for the path, by the address, and asks nothing else', async (c
   assert.deepEqual(fields.toSorted(), ['', '', 'Connection: close', `Host: [::1]:${port}`, 'User-Agent: metallb'])
 })
 
-test('probe: a path with line breaks adds no field to the request', async (context) => {
+test('HTTP probe escapes line breaks in the path to prevent header injection', async (context) => {
   const { port, asked } = await serve(context, says(GOOD))
   assert.deepEqual(await probeAt(port, '/a b\r\nX: ü\ud800?c=%20'), { ok: true })
   assert.match(asked[0] ?? '', /^GET \/a%20b%0D%0AX:%20%C3%BC%EF%BF%BD\?c=%20 HTTP\/1\.1\r\nHost: /)
 })
 
-test('probe: nobody listens, no address yet, and no name is looked up', async (context) => {
+test('HTTP probe fails on a closed port or an unknown node address, and does not resolve host names', async (context) => {
   const { port, close } = await serve(context, says(GOOD))
   close()
   assert.deepEqual(await probeAt(port), { ok: false, reason: 'nobody listens there' })
@@ -151,7 +155,7 @@ test('probe: nobody listens, no address yet, and no name is looked up', async (c
   assert.deepEqual(await probeAt(port, '/', 'localhost'), { ok: false, reason: "'localhost' is no IP address" })
 })
 
-test('probe: an answer cut at any byte is good as soon as its head is whole, and never before', async (context) => {
+test('HTTP probe accepts a truncated response exactly when its headers are complete', async (context) => {
   let length = 0
   const { port } = await serve(context, (socket) => void socket.end(GOOD.slice(0, length)))
   for (; length <= GOOD.length; length++)
@@ -162,7 +166,7 @@ test('probe: an answer cut at any byte is good as soon as its head is whole, and
     )
 })
 
-test('probe: whatever is changed in an answer, there is a result', async (context) => {
+test('HTTP probe returns a result for randomly corrupted responses', async (context) => {
   const random = randomOf(Number(process.env['FUZZ_SEED'] ?? 1))
   const below = (limit: number) => Math.floor(random() * limit)
   const corpus = [
@@ -179,10 +183,10 @@ test('probe: whatever is changed in an answer, there is a result', async (contex
     if (result.ok) good++
     else assert.match(result.reason, /^(?:the answer |the connection |the head )/, bytes.toString('latin1'))
   }
-  assert.ok(good > 50 && good < 350, `${good} of 400 were good: the changes miss the point`)
+  assert.ok(good > 50 && good < 350, `${good} of 400 probes passed, so the mutations do not exercise both outcomes`)
 })
 
-test('probe: one that is under way does not keep the process alive', async (context) => {
+test('HTTP probe in progress does not keep the process alive', async (context) => {
   const { port } = await serve(context, () => undefined)
   const module = join(import.meta.dirname, '../../src/health/probe.ts')
   const script = `
@@ -199,7 +203,7 @@ test('probe: one that is under way does not keep the process alive', async (cont
   assert.ok(Number(child.stdout) < TIMEOUT_MS / 2, child.stdout)
 })
 
-/** Five times as fast. */
+/** Clock that runs at five times real speed. */
 const FAST: Clock = {
   monotonicMs: () => performance.now() * 5,
   wallMs: () => Date.now(),
@@ -209,7 +213,7 @@ const FAST: Clock = {
   },
 }
 
-test('gates and prober together: a server that starts, stops and starts again', async (context) => {
+test('health checks with the real HTTP probe track a server that starts, stops and restarts', async (context) => {
   const first = await serve(context, says(GOOD))
   const { port } = first
   const changes: string[] = []

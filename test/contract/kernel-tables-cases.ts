@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the routing table and the TCP connections of a real kernel. Run by kernel-tables.test.ts, in a namespace. */
+/**
+ * Reads the routing table and the TCP connections of a real kernel. kernel-tables.test.ts runs this file in a network
+ * namespace.
+ */
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -49,29 +52,42 @@ const list = (...remotes: readonly string[]) =>
   )
 
 const ROUTES = [
-  { title: 'an on-link route beside a /32', to: '10.0.0.1', expected: 'lan on-link from 10.0.0.11' },
-  { title: 'an on-link route beside a /128', to: '2001:db8::1', expected: 'lan on-link from 2001:db8::11' },
+  {
+    title: 'an on-link route on an interface with a /32 address',
+    to: '10.0.0.1',
+    expected: 'lan on-link from 10.0.0.11',
+  },
+  {
+    title: 'an on-link route on an interface with a /128 address',
+    to: '2001:db8::1',
+    expected: 'lan on-link from 2001:db8::11',
+  },
   { title: 'a more specific route through a gateway', to: '10.0.0.7', expected: 'lan routed from 10.0.0.11' },
-  { title: 'the prefix of an address without its route', to: '10.5.0.1', expected: 'lan routed from 10.0.0.11' },
+  { title: 'the subnet of an address that has no prefix route', to: '10.5.0.1', expected: 'lan routed from 10.0.0.11' },
   { title: 'a destination that is its own gateway', to: '10.1.0.1', expected: 'lan on-link from 10.0.0.11' },
   { title: 'an IPv6 gateway for IPv4', to: '10.2.0.1', expected: 'lan routed from 10.0.0.11' },
-  { title: 'a tunnel', to: '10.8.0.1', expected: 'vpn on-link from 10.9.0.11' },
-  { title: 'a policy rule for the source', to: '10.3.0.1', from: '10.5.0.11', expected: 'lan on-link from 10.5.0.11' },
-  { title: 'no route', to: '2001:db8:9::1', expected: null },
+  { title: 'a route through a tunnel', to: '10.8.0.1', expected: 'vpn on-link from 10.9.0.11' },
+  {
+    title: 'a policy rule for the source address',
+    to: '10.3.0.1',
+    from: '10.5.0.11',
+    expected: 'lan on-link from 10.5.0.11',
+  },
+  { title: 'a destination without a route', to: '2001:db8:9::1', expected: null },
 ]
 for (const { title, to, from, expected } of ROUTES) {
-  test(`lookUpRoute: ${title}`, () => {
+  test(`route lookup handles ${title}`, () => {
     const route = links.lookUpRoute({ to: parse(to), from: from ? parse(from) : null, device: null })
     assert.equal(route && `${route.link} ${route.isOnLink ? 'on-link' : 'routed'} from ${route.source}`, expected)
   })
 }
 
-test('networksOf has the on-link routes, except those of tunnels, Pods and link-local prefixes', () => {
+test('the connected networks of a node are its on-link routes, except tunnel, Pod and link-local prefixes', () => {
   const networks = networksOf(links.list().filter(({ name }) => name !== 'lo')).map(formatCidr)
   assert.deepEqual(networks.toSorted(), ['10.0.0.0/24', '10.3.0.0/24', '10.5.0.0/24', '2001:db8::/64'])
 })
 
-test('onLink follows the routes, not the prefixes of the addresses', async () => {
+test('on-link detection follows the routing table instead of the address prefixes', async () => {
   assert.deepEqual(['10.0.0.1', '2001:db8::1', '10.5.0.1'].map(findLink), ['lan', 'lan', undefined])
   runIp('route add 10.5.0.0/24 dev lan')
   await until(
@@ -87,13 +103,13 @@ test('onLink follows the routes, not the prefixes of the addresses', async () =>
   )
 })
 
-test('listForeignConnections finds IPv4-mapped sockets, and neither end of our own connection', async (context) => {
+test("listForeignConnections finds IPv4-mapped sockets and ignores both ends of this process's connections", async (context) => {
   const script =
     "require('node:net').createServer(() => console.log('accepted')).listen(179, '::', () => console.log())"
   const daemon = spawn(process.execPath, ['-e', script], { stdio: ['ignore', 'pipe', 'inherit'] })
   context.after(() => daemon.kill())
   await once(daemon.stdout, 'data')
-  assert.deepEqual(list('127.0.0.1'), [], 'a listener is no connection')
+  assert.deepEqual(list('127.0.0.1'), [], 'a listening socket is not listed')
   for (const localAddress of ['127.0.0.1', '127.0.0.2']) {
     const socket = connect({ host: '127.0.0.1', port: 179, localAddress }).on('error', () => {})
     context.after(() => socket.destroy())

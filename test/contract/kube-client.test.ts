@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The client against a scripted server, for what no API server says at will. */
+/**
+ * Tests the Kubernetes client against a scripted server, to cover responses that a real API server does not produce on
+ * demand.
+ */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -61,7 +64,7 @@ async function collect(stream: AsyncIterable<Buffer>, into: Buffer[] = []): Prom
   return Buffer.concat(into).toString()
 }
 
-test('a request carries path, query, body, token and who we are', async (context) => {
+test('Kubernetes client sends the path, query, body, bearer token and User-Agent', async (context) => {
   const seen: unknown[] = []
   const handler: Handler = (request, response) => {
     const { method, url, headers } = request
@@ -112,12 +115,12 @@ const REFUSALS: [string, number, Record<string, string>, string, Partial<KubeFau
   ['403', 403, {}, status(403, 'services is forbidden'), { code: 'forbidden' }, /services is forbidden/],
   ['404', 404, {}, '404 page not found\n', { code: 'notFound' }, /: 404 page not found \(status 404\)$/],
   ['409', 409, {}, status(409, 'changed', { reason: 'Conflict' }), { code: 'conflict' }, /changed/],
-  ['409 of a create', 409, {}, status(409, 'there', { reason: 'AlreadyExists' }), { code: 'alreadyExists' }, /there/],
+  ['409 AlreadyExists', 409, {}, status(409, 'there', { reason: 'AlreadyExists' }), { code: 'alreadyExists' }, /there/],
   ['410', 410, {}, status(410, 'too old'), { code: 'expired' }, /too old/],
   ['422', 422, {}, status(422, 'spec.ports: Required'), { code: 'invalid' }, /Required/],
   ['429', 429, { 'Retry-After': '3' }, '', { code: 'throttled', retryAfterMs: 3000 }, /no reason given/],
   [
-    '429 that says in the body when',
+    '429 with retryAfterSeconds in the body',
     429,
     {},
     status(429, 'slow', { details: { retryAfterSeconds: 2 } }),
@@ -126,17 +129,17 @@ const REFUSALS: [string, number, Record<string, string>, string, Partial<KubeFau
   ],
   ['500', 500, {}, status(500, 'etcd is away'), { code: 'unavailable', retryAfterMs: null }, /etcd is away/],
   [
-    '503 of a proxy',
+    '503 from a proxy',
     503,
     { 'Retry-After': '1' },
     '<html>\u0007',
     { code: 'unavailable', retryAfterMs: 1000 },
     /: <html> \(/,
   ],
-  ['a redirect', 302, { Location: 'http://192.0.2.1/' }, '', { code: 'invalid', status: 302 }, /status 302/],
+  ['302', 302, { Location: 'http://192.0.2.1/' }, '', { code: 'invalid', status: 302 }, /status 302/],
 ]
 for (const [name, code, headers, body, kind, message] of REFUSALS) {
-  test(`refused with ${name}`, async (context) => {
+  test(`Kubernetes client maps status ${name} to a typed error`, async (context) => {
     const api = await open(context, (_, response) => response.writeHead(code, headers).end(body))
     for (const asked of [api.request(GET), collect(api.stream(GET))]) {
       const fault = await faultOf(asked)
@@ -148,9 +151,9 @@ for (const [name, code, headers, body, kind, message] of REFUSALS) {
 }
 
 const BROKEN: [string, Handler, KubeFault['kind']['code'], RegExp][] = [
-  ['an answer that is not JSON', (_, response) => response.end('<html>'), 'unavailable', /the answer is not JSON/],
+  ['a response that is not JSON', (_, response) => response.end('<html>'), 'unavailable', /the answer is not JSON/],
   [
-    'an answer without end',
+    'an endless response',
     (_, response) => {
       const chunk = Buffer.alloc(2 ** 20, 'x')
       const pump = (): unknown => response.write(chunk, (error) => error ?? pump())
@@ -159,25 +162,25 @@ const BROKEN: [string, Handler, KubeFault['kind']['code'], RegExp][] = [
     'unavailable',
     /larger than 8 MiB/,
   ],
-  ['no answer', () => {}, 'timeout', /nothing came for 0\.2 s/],
-  ['half an answer and silence', (_, response) => response.write('{"a":'), 'timeout', /nothing came/],
+  ['a server that never responds', () => {}, 'timeout', /nothing came for 0\.2 s/],
+  ['a response that stalls halfway', (_, response) => response.write('{"a":'), 'timeout', /nothing came/],
   [
-    'half an answer and the end',
+    'a response that is cut off halfway',
     (_, response) => void response.write('{"a":', () => response.destroy()),
     'unavailable',
     /no answer from 127\.0\.0\.1:\d+: the connection was cut/,
   ],
-  ['a connection that is closed', (request) => request.destroy(), 'unavailable', /the connection was cut/],
+  ['a connection closed without a response', (request) => request.destroy(), 'unavailable', /the connection was cut/],
 ]
 for (const [name, handler, code, message] of BROKEN) {
-  test(`${name} is a fault`, async (context) => {
+  test(`Kubernetes client throws a typed error for ${name}`, async (context) => {
     const api = await open(context, handler)
     const fault = await faultOf(api.request({ ...GET, timeoutMs: code === 'timeout' ? 200 : 10_000 }))
     assert.deepEqual([fault.kind.code, message.test(fault.message)], [code, true], fault.message)
   })
 }
 
-test('nobody there', async () => {
+test('Kubernetes client reports a refused connection as unavailable', async () => {
   const api = openClient(configFor(9), { userAgent: 'test/1' })
   const { message, kind } = await faultOf(api.request(GET))
   assert.match(message, /no answer from 127\.0\.0\.1:9: the connection is refused/)
@@ -185,11 +188,11 @@ test('nobody there', async () => {
   api.close()
 })
 
-/** Stops itself once it listens, so that nobody takes from its queue, which is one long. */
+/** Server that suspends itself once it listens, so that its accept queue of length one is never drained. */
 const DEAF = `const server = require('node:net').createServer().listen({ port: 0, host: '127.0.0.1', backlog: 1 }, () =>
   process.stdout.write(String(server.address().port), () => process.kill(process.pid, 'SIGSTOP')))`
 
-test('a connection that does not come about is given up soon, however long the request may take', async (context) => {
+test('Kubernetes client applies a short connect timeout regardless of the request timeout', async (context) => {
   const deaf = spawn(process.execPath, ['-e', DEAF])
   const [text] = await once(deaf.stdout, 'data')
   const port = Number(text)
@@ -208,7 +211,7 @@ test('a connection that does not come about is given up soon, however long the r
   assert(performance.now() - began < 10_000)
 })
 
-test('after a 401 the token is read again, and only another one is tried', async (context) => {
+test('Kubernetes client rereads the token after a 401 and retries only if it changed', async (context) => {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-token-'))
   context.after(() => rmSync(directory, { recursive: true }))
   const file = join(directory, 'token')
@@ -227,7 +230,7 @@ test('after a 401 the token is read again, and only another one is tried', async
   assert.deepEqual(seen, ['Bearer old', 'Bearer old', 'Bearer new', 'Bearer new'])
 })
 
-test('of two that are refused at once, both go on with the new token, whoever reads it first', async (context) => {
+test('Kubernetes client retries both of two concurrent 401s with the rotated token', async (context) => {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-token-'))
   context.after(() => rmSync(directory, { recursive: true }))
   const file = join(directory, 'token')
@@ -247,7 +250,7 @@ test('of two that are refused at once, both go on with the new token, whoever re
   assert.deepEqual(await Promise.all([api.request(GET), api.request(GET)]), [{}, {}])
 })
 
-test('connections are kept for the next request', async (context) => {
+test('Kubernetes client reuses a connection for later requests', async (context) => {
   const ports = new Set<number | undefined>()
   const api = await open(context, ({ socket }, response) => {
     ports.add(socket.remotePort)
@@ -259,7 +262,7 @@ test('connections are kept for the next request', async (context) => {
   assert.equal(ports.size, 1)
 })
 
-test('a stream comes as it is written, says when it opens, and is cut when it ends early', async (context) => {
+test('Kubernetes client calls onOpen, streams chunks as they arrive, and fails if the stream is cut off', async (context) => {
   const opened = Promise.withResolvers<void>()
   const said: ServerResponse[] = []
   const api = await open(context, (_, response) => {
@@ -279,7 +282,7 @@ test('a stream comes as it is written, says when it opens, and is cut when it en
   assert.deepEqual([Buffer.concat(chunks).toString(), kind.code], ['one', 'unavailable'], message)
 })
 
-test('a stream that falls silent is a time-out, one whose reader takes its time is none', async (context) => {
+test('Kubernetes client times out an idle stream but not a slow reader', async (context) => {
   const api = await open(context, (_, response) => void response.write('one'))
   const stream = api.stream({ ...GET, timeoutMs: 100 })
   const first = await stream[Symbol.asyncIterator]().next()
@@ -289,7 +292,7 @@ test('a stream that falls silent is a time-out, one whose reader takes its time 
   assert.equal(fault.kind.code, 'timeout')
 })
 
-test('leaving a stream closes its connection', async (context) => {
+test('Kubernetes client closes the connection when the reader abandons a stream', async (context) => {
   const closed = Promise.withResolvers<void>()
   const api = await open(context, (request, response) => {
     request.socket.on('close', closed.resolve)
@@ -302,7 +305,7 @@ test('leaving a stream closes its connection', async (context) => {
   await closed.promise
 })
 
-test('a signal and close end what is under way, and nothing is sent after', async (context) => {
+test('Kubernetes client aborts requests on an AbortSignal or close(), and sends nothing afterwards', async (context) => {
   let requests = 0
   const api = await open(context, (_, response) => {
     requests++
@@ -330,5 +333,5 @@ const RETRY_AFTER: [string | undefined, number | null][] = [
   ['Thu, 01 Jan 1970 00:00:00 GMT', 0],
 ]
 for (const [text, expected] of RETRY_AFTER) {
-  test(`Retry-After: ${text}`, () => assert.equal(parseRetryAfter(text, 1000), expected))
+  test(`parseRetryAfter handles the header value "${text}"`, () => assert.equal(parseRetryAfter(text, 1000), expected))
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the source of objects makes of an API server's misfortunes, through the real client. */
+/** Tests how the informer copes with API server failures, through the real Kubernetes client. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { openClient } from '../../src/kube/client.ts'
@@ -12,7 +12,9 @@ import { keyOf } from '../../src/lib/object.ts'
 import { KubeServer, type Refusal } from '../sim/kube-server.ts'
 import { Recorder } from './object-source.ts'
 
-/** Pauses pass at once and are noted; time passes when a story says so. */
+/**
+ * Clock that records each requested delay and fires it immediately. Otherwise time only moves when a test advances it.
+ */
 class NotingClock implements Clock {
   readonly pauses: number[] = []
   #nowMs = 0
@@ -75,7 +77,7 @@ class Scene {
     return source
   }
 
-  /** Opened, with the initial objects taken. */
+  /** Starts an informer, waits for its watch, and discards the events of the initial list. */
   async started(wanted: Partial<WatchedResource> = {}): Promise<KubeSource> {
     const source = this.open(wanted)
     await source.start(this.recorder)
@@ -90,12 +92,15 @@ class Scene {
 
   async until(what: string, holds: () => boolean): Promise<void> {
     for (const end = performance.now() + 5000; !holds(); ) {
-      assert(performance.now() < end, `never: ${what}; requests: ${this.server.requests.slice(-20).join(', ')}`)
+      assert(
+        performance.now() < end,
+        `timed out waiting until ${what}; last requests: ${this.server.requests.slice(-20).join(', ')}`,
+      )
       await new Promise((resolve) => setTimeout(resolve, 1))
     }
   }
 
-  /** All objects as they were told, deletions counted in. */
+  /** Returns the sorted names of the objects that were delivered and not deleted since. */
   told(): string[] {
     const names = new Set(this.recorder.events.map(({ object }) => object.metadata.name))
     return [...names].filter((name) => this.recorder.last(name)).toSorted()
@@ -113,20 +118,20 @@ const times = (count: number, refusal: Refusal): (() => Refusal | null) => {
 }
 const METALLB = 'cannot list services: '
 
-/** Etcd is restored from a backup of this version, for which the API server has to end for a moment. */
+/** Simulates an etcd restore to the given resourceVersion, during which the API server is briefly down. */
 async function restart(scene: Scene, version: number): Promise<void> {
   const { server } = scene
   server.refuse = () => ({ status: 503 })
   server.end({ cut: true })
   server.restore(version)
   const { length } = server.requests
-  await scene.until('it is asked in vain', () => server.requests.length > length + 1)
+  await scene.until('the client has retried', () => server.requests.length > length + 1)
   server.refuse = () => null
 }
 
 const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] = [
   [
-    'a list of several pages is one batch, and a watch goes on from there',
+    'informer delivers a paginated list as one batch and watches from its resourceVersion',
     async (scene) => {
       scene.server.pageSize = 2
       for (const name of ['a', 'b', 'c', 'd', 'e']) scene.server.apply(name)
@@ -143,7 +148,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a continue token that expires begins the list anew, and nothing comes twice',
+    'informer restarts the list when the continue token expires, without duplicates',
     async (scene) => {
       scene.server.pageSize = 2
       for (const name of ['a', 'b', 'c']) scene.server.apply(name)
@@ -159,10 +164,10 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a watch cut anywhere goes on where it was',
+    'informer resumes a watch that is cut at any byte without relisting',
     async (scene) => {
       await scene.started()
-      scene.server.cutAfterBytes = 250 // between one and four events, mostly within a line
+      scene.server.cutAfterBytes = 250 // This spans one to four events and usually ends within a line.
       const names = Array.from({ length: 40 }, (_, index) => `ä-${index}`)
       for (const [index, name] of names.entries()) {
         scene.server.apply(name, { spec: { type: 'x'.repeat(index) } })
@@ -177,7 +182,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'what was compacted away is found by a list: only differences are told',
+    'informer relists after compaction and delivers only the differences',
     async (scene) => {
       for (const name of ['stays', 'changes', 'goes']) scene.server.apply(name)
       await scene.started()
@@ -193,13 +198,13 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a server that was restored from a backup counts anew, and so do we',
+    'informer accepts lower resourceVersions after the API server is restored from a backup',
     async (scene) => {
       for (const name of ['kept', 'lost', 'more']) scene.server.apply(name)
       await scene.started()
       await restart(scene, 10)
       scene.server.apply('kept')
-      await scene.recorder.until('what was lost is told', () => scene.recorder.events.length >= 3)
+      await scene.recorder.until('the deletions are delivered', () => scene.recorder.events.length >= 3)
       assert.deepEqual(scene.recorder.take(), ['deleted lost', 'deleted more', 'applied kept'])
       await scene.watching()
       scene.server.apply('more')
@@ -207,13 +212,13 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a backup of after our list and before what we watched since is one, too',
+    'informer detects a restore to a version between its list and its last watch event',
     async (scene) => {
       scene.server.apply('a')
       await scene.started()
       const listed = scene.server.version
       for (let change = 0; change < 5; change++) scene.server.apply('a')
-      await scene.until('all is told', () => scene.recorder.events.length === 5)
+      await scene.until('all events are delivered', () => scene.recorder.events.length === 5)
       scene.recorder.take()
       await restart(scene, listed + 1)
       scene.server.apply('a')
@@ -221,12 +226,12 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'versions that are always too old do not make us list without pause',
+    'informer backs off between lists when every watch fails with 410 Gone',
     async (scene) => {
       await scene.started()
       scene.server.refuse = (what) => (what.startsWith('watch') ? { status: 410 } : null)
       scene.server.end({ cut: true })
-      await scene.until('ten tries', () => scene.server.requests.length > 20)
+      await scene.until('ten attempts were made', () => scene.server.requests.length > 20)
       assert.deepEqual(
         scene.clock.pauses.slice(0, 6),
         [0, 0.5, 1, 2, 4, 8].map((s) => (s * 1000) / 2),
@@ -235,7 +240,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a watch that always ends at once is begun again ever more slowly',
+    'informer backs off exponentially when watches keep ending immediately',
     async (scene) => {
       await scene.started()
       for (let round = 0; round < 5; round++) {
@@ -247,35 +252,35 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a watch that the server ends in good time is begun again at once, ever again',
+    'informer reopens a long-lived watch without backoff when the server ends it',
     async (scene) => {
       await scene.started()
       for (let round = 0; round < 5; round++) {
         await scene.watching()
         scene.server.apply(`seen-${round}`)
-        await scene.recorder.applied(`seen-${round}`) // so the client knows that the watch is open
+        await scene.recorder.applied(`seen-${round}`) // Ensures that the client has seen the watch open.
         scene.clock.pass(300_000)
         const before = scene.server.requests.length
         scene.server.end({ cut: false })
-        await scene.until('another watch', () => scene.server.requests.length > before)
+        await scene.until('another watch is requested', () => scene.server.requests.length > before)
       }
       assert.deepEqual(scene.clock.pauses, [])
     },
   ],
   [
-    'bookmarks move the place to go on from',
+    'informer resumes a watch from the resourceVersion of a bookmark',
     async (scene) => {
       await scene.started()
       const bookmark = { type: 'BOOKMARK', object: { kind: 'Service', metadata: { resourceVersion: '4711' } } }
       scene.server.write(`${JSON.stringify(bookmark)}\n`)
       await new Promise((resolve) => setTimeout(resolve, 50))
       scene.server.end({ cut: true })
-      await scene.until('the watch goes on', () => scene.server.requests.includes('watch 4711'))
+      await scene.until('the watch resumes', () => scene.server.requests.includes('watch 4711'))
       assert.deepEqual(scene.recorder.take(), [])
     },
   ],
   [
-    'thirty refusals with 500 lose nothing and are bounded',
+    'informer backs off through thirty 500 responses without losing events',
     async (scene) => {
       await scene.started()
       scene.server.refuse = times(30, { status: 500 })
@@ -289,7 +294,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'Retry-After counts from the first time on',
+    'informer honors Retry-After from the first failure',
     async (scene) => {
       scene.server.apply('a')
       scene.server.refuse = times(3, { status: 429, headers: { 'Retry-After': '7' } })
@@ -299,7 +304,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a missing right is said once, with what is missing, and the start waits for it',
+    'informer logs a missing RBAC permission once, and start() waits until it is granted',
     async (scene) => {
       scene.server.apply('a')
       scene.server.refuse = times(5, { status: 403, message: 'User "x" cannot list resource "services"' })
@@ -316,7 +321,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'an API server that has just come up knows its roles a moment later, which is no error',
+    'informer does not log an error for brief 403s from an API server that is starting',
     async (scene) => {
       await scene.started()
       scene.server.refuse = times(4, { status: 403 })
@@ -330,7 +335,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a right that is taken away, and given again, and taken away is said each time',
+    'informer logs each time an RBAC permission is revoked and restored',
     async (scene) => {
       await scene.started()
       for (const name of ['a', 'b']) {
@@ -346,23 +351,25 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a right to list without one to watch is named as that',
+    'informer names the watch verb when it may list but not watch',
     async (scene) => {
       await scene.started()
       scene.server.refuse = (what) => (what.startsWith('watch') ? { status: 403 } : null)
       scene.server.end({ cut: true })
-      await scene.until('it is said', () => scene.log.some(({ msg }) => msg.startsWith('cannot watch services: ')))
+      await scene.until('the error is logged', () =>
+        scene.log.some(({ msg }) => msg.startsWith('cannot watch services: ')),
+      )
     },
   ],
   [
-    'what is optional and not there holds up nothing, and comes when it comes',
+    'informer starts without an optional resource and picks it up once it is served',
     async (scene) => {
       scene.server.apply('a')
       let there = false
       scene.server.refuse = () => (there ? null : { status: 404 })
       await scene.open({ optional: true }).start(scene.recorder)
       assert.deepEqual(scene.recorder.batches, [[]])
-      await scene.until('it is said', () =>
+      await scene.until('the missing resource is logged', () =>
         scene.log.some(({ msg }) => msg.startsWith(`${METALLB}the API server does not`)),
       )
       there = true
@@ -370,20 +377,22 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'what may only be undefined is waited for while a right is missing, and holds up nothing if it is not there',
+    'informer with optional: ifUndefined blocks start() on a 403 but not on a 404',
     async (scene) => {
       let [status, isStarted] = [403, false]
       scene.server.refuse = () => ({ status })
       const start = scene.open({ optional: 'ifUndefined' }).start(scene.recorder)
       const started = start.then(() => (isStarted = true))
-      await scene.until('it is said', () => scene.log.some(({ msg }) => msg.includes('lacks a right')))
+      await scene.until('the missing permission is logged', () =>
+        scene.log.some(({ msg }) => msg.includes('lacks a right')),
+      )
       assert.equal(isStarted, false)
       status = 404
       await started
     },
   ],
   [
-    'a field selector that the server does not know is applied here',
+    'informer filters on the client when the server rejects the field selector',
     async (scene) => {
       scene.server.apply('ours', { spec: { type: 'LoadBalancer' } })
       scene.server.apply('other', { spec: { type: 'ClusterIP' } })
@@ -400,7 +409,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'news that is older than our own write is dropped',
+    "informer drops watch events that are older than this process's last write",
     async (scene) => {
       scene.server.apply('a')
       await scene.started()
@@ -415,7 +424,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'refresh tells what a watch that died unnoticed did not, and lists nothing',
+    'informer refresh() recovers events from a silently dead watch without relisting',
     async (scene) => {
       scene.server.apply('a')
       const source = await scene.started()
@@ -433,7 +442,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'refresh lists where the server has forgotten what came after the last event',
+    'informer refresh() relists if its last resourceVersion has been compacted',
     async (scene) => {
       scene.server.apply('a')
       const source = await scene.started()
@@ -446,7 +455,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'refresh before start is served by the first list, and resolves when that was told',
+    'informer refresh() before start() resolves once the initial list is delivered',
     async (scene) => {
       scene.server.apply('a')
       const source = scene.open()
@@ -458,7 +467,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a server that is away is said once, and so is its return',
+    'informer logs an API server outage once and its recovery once',
     async (scene) => {
       const source = await scene.started()
       assert.deepEqual(source.connection, { up: true })
@@ -476,7 +485,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'who is in no hurry hears when the server answers',
+    'informer notifies waiters only once the API server responds successfully',
     async (scene) => {
       let heard = 0
       const [refuse, heardBefore] = [times(4, { status: 503 }), new Array<number>()]
@@ -493,7 +502,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'an answer that is no list is asked for again',
+    'informer retries when the response is not a list',
     async (scene) => {
       scene.server.apply('a')
       scene.server.refuse = times(2, { status: 200 })
@@ -502,18 +511,18 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'stop ends a start that waits, and all requests',
+    'informer stop() ends a pending start() and all requests',
     async (scene) => {
       scene.server.refuse = () => ({ status: 503 })
       const source = scene.open()
       const starting = source.start(scene.recorder)
-      await scene.until('some tries', () => scene.server.requests.length > 3)
+      await scene.until('several attempts were made', () => scene.server.requests.length > 3)
       await source.stop()
       await starting
       await source.refresh()
       const before = scene.server.requests.length
       await new Promise((resolve) => setTimeout(resolve, 50))
-      assert(scene.server.requests.length <= before + 1, 'one may have been under way')
+      assert(scene.server.requests.length <= before + 1, 'at most one request was in flight')
       assert.deepEqual(scene.recorder.batches, [])
     },
   ],

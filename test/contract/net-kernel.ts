@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The contract on Linux; net.test.ts runs this file in a network namespace of its own. */
+/**
+ * Runs the ARP, NDP and link contract tests on Linux. arp-ndp.test.ts runs this file in a dedicated network namespace.
+ */
 import assert from 'node:assert/strict'
 import { openLinks } from '../../src/os/links.ts'
 import { openNeighborReflex } from '../../src/os/neighbor-reflex.ts'
@@ -14,7 +16,7 @@ async function openWire(prepare: () => void): Promise<Wire> {
   const tap = new Tap('far')
   await tap.ready
   const links = openLinks()
-  const reflex = openNeighborReflex({ pauseMs: 2000 }) // no busy machine lets a thread wait for so long
+  const reflex = openNeighborReflex({ pauseMs: 2000 }) // Even a loaded machine does not delay a thread for this long.
   const byName = (name: string) => {
     const found = links.list().find((link) => link.name === name)
     assert.ok(found, `no link ${name}`)

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What src/lib/neighbors.ts promises of neighbour discovery, tried on an implementation as net-suite.ts does. */
+/**
+ * Contract tests for the NDP side of the neighbor fast path (RFC 4861). They use the fixture of arp-and-links-suite.ts.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -37,7 +39,7 @@ const unicast = (near: Link) => ({ destination: near.mac ?? '', destinationIp: M
 const advertised = (fields: Partial<Advertisement> = {}) =>
   encode({ ...unsolicited(MINE, STATION, 'fe80::99'), ...fields })
 
-/** The frame with one byte changed, and the checksum of what it then is. */
+/** Sets one byte of the frame, recomputes its ICMPv6 checksum, and returns the frame. */
 function changed(frame: Uint8Array, at: number, value: number): Uint8Array {
   frame[at] = value
   frame.set([0, 0], 56)
@@ -54,27 +56,35 @@ function spoilt(at: number): Uint8Array {
   return frame
 }
 
-/** Frames that pass the kernel filter and must get no answer, with the reason that is counted. */
+/** Frames that pass the kernel's socket filter but must get no reply, each with the drop reason that is counted. */
 const DROPS: [string, (near: Link) => Uint8Array, NdpDrop][] = [
   ['an advertisement', () => advertised(), 'operation'],
   ['a hop limit of 254', () => changed(asked(), 21, 254), 'hopLimit'],
   ['a wrong checksum', () => spoilt(56), 'checksum'],
-  ['a source that the checksum does not cover', () => spoilt(37), 'checksum'],
-  ['code 1', () => changed(asked(), 55, 1), 'malformed'],
+  ['a source address that does not match the checksum', () => spoilt(37), 'checksum'],
+  ['ICMPv6 code 1', () => changed(asked(), 55, 1), 'malformed'],
   ['IP version 4', () => changed(asked(), 14, 0x40), 'malformed'],
   ['a payload longer than the frame', () => changed(asked(), 19, 33), 'malformed'],
   ['a payload shorter than the message', () => changed(asked(), 19, 23), 'malformed'],
   ['an option of length 0', () => changed(asked(), 79, 0), 'option'],
   ['an option longer than the packet', () => changed(asked(), 79, 2), 'option'],
-  ['the address of a group in the option', () => asked({ linkLayer: '33:33:00:00:00:01' }), 'option'],
-  ['a probe from :: that says where it is', () => probe({ linkLayer: STATION }), 'source'],
-  ['a question of a group', () => asked({ sourceIp: 'ff02::5' }), 'source'],
-  ['a question from the MAC address of a group', () => asked({ source: '33:33:00:00:00:01' }), 'source'],
-  ['the group of another address', () => asked(solicitedNode(NOT_MINE)), 'destination'],
-  ['all nodes', () => asked(ALL_NODES), 'destination'],
-  ['another MAC address', () => asked({ destination: '02:00:00:00:00:77' }), 'destination'],
-  ['another IP address', (near) => asked({ ...unicast(near), destinationIp: NOT_MINE }), 'destination'],
-  ['a unicast probe from ::', (near) => probe(unicast(near)), 'destination'],
+  ['a multicast MAC address in the link-layer option', () => asked({ linkLayer: '33:33:00:00:00:01' }), 'option'],
+  ['a DAD probe with a source link-layer option', () => probe({ linkLayer: STATION }), 'source'],
+  ['a solicitation from a multicast IP address', () => asked({ sourceIp: 'ff02::5' }), 'source'],
+  ['a solicitation from a multicast MAC address', () => asked({ source: '33:33:00:00:00:01' }), 'source'],
+  [
+    'a solicitation to the solicited-node group of another address',
+    () => asked(solicitedNode(NOT_MINE)),
+    'destination',
+  ],
+  ['a solicitation to the all-nodes group', () => asked(ALL_NODES), 'destination'],
+  ['a solicitation to another MAC address', () => asked({ destination: '02:00:00:00:00:77' }), 'destination'],
+  [
+    'a solicitation to another IP address',
+    (near) => asked({ ...unicast(near), destinationIp: NOT_MINE }),
+    'destination',
+  ],
+  ['a unicast DAD probe', (near) => probe(unicast(near)), 'destination'],
 ]
 
 const NA = (near: Link, fields: Partial<Advertisement>): NdpFrame => ({
@@ -92,17 +102,17 @@ const NA = (near: Link, fields: Partial<Advertisement>): NdpFrame => ({
 })
 
 const ANSWERS: [string, (near: Link) => Uint8Array, Partial<Advertisement>][] = [
-  ['a question to the group of the address', () => asked(), {}],
-  ['a question to the address itself, as to see whether it is still there', (near) => asked(unicast(near)), {}],
-  ['the same without an option', (near) => asked({ ...unicast(near), linkLayer: null }), {}],
-  ['a question to the group that came to our MAC address', (near) => asked({ destination: near.mac ?? '' }), {}],
+  ['a solicitation to the solicited-node group', () => asked(), {}],
+  ['a unicast solicitation (neighbor unreachability detection)', (near) => asked(unicast(near)), {}],
+  ['a unicast solicitation without a link-layer option', (near) => asked({ ...unicast(near), linkLayer: null }), {}],
+  ['a multicast solicitation sent to the local MAC address', (near) => asked({ destination: near.mac ?? '' }), {}],
   [
-    'a question that wants its answer elsewhere',
+    'a solicitation at the MAC address in its link-layer option',
     () => asked({ linkLayer: '02:00:00:00:00:88' }),
     { destination: '02:00:00:00:00:88' },
   ],
-  ['a question from a link-local address', () => asked({ sourceIp: 'fe80::99' }), { destinationIp: 'fe80::99' }],
-  ['a probe from ::, whose asker has no address yet: to all', () => probe(), { ...ALL_NODES, solicited: false }],
+  ['a solicitation from a link-local address', () => asked({ sourceIp: 'fe80::99' }), { destinationIp: 'fe80::99' }],
+  ['a DAD probe with an advertisement to all nodes', () => probe(), { ...ALL_NODES, solicited: false }],
 ]
 
 const address = (i: number, by = 0) => `2001:db8::${(5 * i + by + 0x10).toString(16)}`
@@ -112,14 +122,15 @@ function claimed(wire: Wire): void {
   wire.reflex.update([{ ip: MINE, reach: 'all' }])
 }
 
-/** What the station heard of us; the kernel at our end has other things to say. */
+/** Returns the neighbor advertisements that the remote host received, ignoring other traffic from the local kernel. */
 async function heard(wire: Wire): Promise<Uint8Array[]> {
   return (await wire.received()).filter((frame) => frame[20] === 58 && frame[54] === 136)
 }
 
+/** Registers the NDP contract tests for one implementation of the neighbor fast path. */
 export function ndpContract(name: string, open: () => Promise<Wire>): void {
   const on = (title: string, body: (wire: Wire) => Promise<void>): void => {
-    void test(`${name}, NDP: ${title}`, async () => {
+    void test(`NDP fast path (${name}) ${title}`, async () => {
       const wire = await open()
       try {
         await body(wire)
@@ -129,7 +140,7 @@ export function ndpContract(name: string, open: () => Promise<Wire>): void {
     })
   }
   for (const [title, frame, answer] of ANSWERS) {
-    on(`answered: ${title}`, async (wire) => {
+    on(`replies to ${title}`, async (wire) => {
       claimed(wire)
       wire.inject(frame(wire.near()))
       assert.deepEqual(
@@ -141,7 +152,7 @@ export function ndpContract(name: string, open: () => Promise<Wire>): void {
   }
 
   for (const [title, frame, drop] of DROPS) {
-    on(`dropped as ${drop}: ${title}`, async (wire) => {
+    on(`drops ${title} with reason ${drop}`, async (wire) => {
       claimed(wire)
       wire.inject(frame(wire.near()))
       assert.deepEqual(await dropped(wire, 'ndp'), [[drop, 1]])
@@ -149,7 +160,7 @@ export function ndpContract(name: string, open: () => Promise<Wire>): void {
     })
   }
 
-  on('a VLAN-tagged question, and one cut at any byte, are not answered', async (wire) => {
+  on('ignores VLAN-tagged and truncated solicitations', async (wire) => {
     claimed(wire)
     const whole = asked()
     wire.inject(Uint8Array.of(...whole.subarray(0, 12), 0x81, 0x00, 0x00, 0x05, ...whole.subarray(12)))
@@ -158,7 +169,7 @@ export function ndpContract(name: string, open: () => Promise<Wire>): void {
     assert.equal(wire.reflex.counters().addresses[0]?.requests, 0)
   })
 
-  on('options that we do not know, and bytes behind the packet, do no harm', async (wire) => {
+  on('tolerates unknown options and trailing bytes', async (wire) => {
     claimed(wire)
     const nonce = Uint8Array.of(...asked(), 14, 1, 1, 2, 3, 4, 5, 6)
     wire.inject(changed(nonce, 19, 40))
@@ -166,7 +177,7 @@ export function ndpContract(name: string, open: () => Promise<Wire>): void {
     assert.equal((await heard(wire)).length, 2)
   })
 
-  on('an address claimed for another link is not answered here', async (wire) => {
+  on('does not reply for an address that is claimed on another interface', async (wire) => {
     claimed(wire)
     wire.reflex.update([{ ip: MINE, reach: [wire.other().index] }])
     wire.inject(asked({ destination: wire.near().mac ?? '' }))
@@ -177,7 +188,7 @@ export function ndpContract(name: string, open: () => Promise<Wire>): void {
     assert.equal((await heard(wire)).length, 1)
   })
 
-  on('of many addresses each is answered, and no neighbour of them', async (wire) => {
+  on('replies for each of many claimed addresses but not for adjacent ones', async (wire) => {
     claimed(wire)
     const ips = Array.from({ length: 400 }, (_, i) => address(i))
     wire.reflex.update(ips.map((ip) => ({ ip, reach: 'all' })))
@@ -187,7 +198,7 @@ export function ndpContract(name: string, open: () => Promise<Wire>): void {
     assert.equal((await heard(wire)).length, 40)
   })
 
-  on('both families at once; counters tell them apart', async (wire) => {
+  on('holds IPv4 and IPv6 claims together and counts them separately', async (wire) => {
     claimed(wire)
     wire.reflex.attach('arp', wire.near())
     wire.reflex.update([
@@ -206,7 +217,7 @@ export function ndpContract(name: string, open: () => Promise<Wire>): void {
     assert.deepEqual(await heard(wire), [])
   })
 
-  on('what is sent arrives as it is; on a link that is not attached it is lost', async (wire) => {
+  on('sends a frame unmodified, and reports it as lost on an unattached interface', async (wire) => {
     claimed(wire)
     const frame = encode(unsolicited(MINE, wire.near().mac ?? '', 'fe80::1'))
     assert.equal(wire.reflex.send({ protocol: 'ndp', index: wire.near().index }, frame), 'sent')
@@ -215,7 +226,7 @@ export function ndpContract(name: string, open: () => Promise<Wire>): void {
     assert.deepEqual((await heard(wire)).map(toHex), [toHex(frame)])
   })
 
-  on('a detached link is silent; attached again it answers', async (wire) => {
+  on('stops replying on a detached interface and resumes when it is reattached', async (wire) => {
     claimed(wire)
     wire.reflex.detach({ protocol: 'ndp', index: wire.near().index })
     wire.reflex.detach({ protocol: 'ndp', index: wire.near().index })
@@ -226,7 +237,7 @@ export function ndpContract(name: string, open: () => Promise<Wire>): void {
     assert.equal((await heard(wire)).length, 1)
   })
 
-  on('a stranger who has our address, or is about to take it, is reported', async (wire) => {
+  on('reports a conflict when another host uses a claimed address or runs DAD for it', async (wire) => {
     const conflicts: unknown[] = []
     wire.reflex.listen({ onConflict: (conflict) => conflicts.push(conflict), onSuspended: () => undefined })
     claimed(wire)
@@ -237,15 +248,16 @@ export function ndpContract(name: string, open: () => Promise<Wire>): void {
     wire.inject(asked({ sourceIp: MINE }))
     wire.inject(advertised({ linkLayer: null, source: own }))
     wire.inject(advertised({ linkLayer: own }))
-    wire.inject(advertised({ solicited: true })) // to all and yet an answer: no such thing (RFC 4861 §7.1.2)
-    wire.inject(probe({ linkLayer: STATION })) // no such thing either (§7.1.1)
+    // A solicited advertisement to a multicast address is invalid (RFC 4861 §7.1.2).
+    wire.inject(advertised({ solicited: true }))
+    wire.inject(probe({ linkLayer: STATION })) // A DAD probe with a link-layer option is invalid too (RFC 4861 §7.1.1).
     wire.inject(advertised({ target: NOT_MINE }))
     await heard(wire)
     const conflict = { ip: MINE, mac: STATION, index: wire.near().index }
     assert.deepEqual(conflicts, [conflict, conflict, conflict, conflict])
   })
 
-  on('after close nothing is answered', async (wire) => {
+  on('does not reply after close()', async (wire) => {
     claimed(wire)
     wire.reflex.close()
     wire.inject(asked())

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What src/lib/net.ts and, of ARP, src/lib/neighbors.ts promise, tried on an implementation with one wire and a station at its far end. */
+/**
+ * Contract tests for the `Links` interface and the ARP side of the neighbor fast path. The fixture is one link with a
+ * host at its far end.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type ArpFrame, BROADCAST_MAC, decode, encode, gratuitous } from '../../src/l2/arp.ts'
@@ -10,18 +13,24 @@ import type { Link, Links } from '../../src/lib/net.ts'
 export type Wire = Readonly<{
   reflex: NeighborReflex
   links: Links
-  /** The link at our end of the wire, and another that has nothing to do with it. */
+  /** The local interface under test. `other` returns an unrelated interface. */
   near(): Link
   other(): Link
-  /** The station at the far end sends a frame. */
+  /** Sends a frame from the remote host. */
   inject(frame: Uint8Array): void
-  /** Frames the station received since the last call, once all those injected before have been dealt with. */
+  /**
+   * Waits until all injected frames are processed, then returns the frames that the remote host received since the last
+   * call.
+   */
   received(): Promise<Uint8Array[]>
   pass(ms: number): Promise<void>
   setUp(up: boolean): Promise<void>
-  /** Gives our end an address (`192.0.2.1/24`) and takes it away; it is told of when this returns. */
+  /**
+   * Adds or removes an address such as `192.0.2.1/24` on the local interface. Resolves once the change has been
+   * reported.
+   */
   address(action: 'add' | 'del', cidr: string): Promise<void>
-  /** Makes our end a member of a bridge, whose index is answered; null: of none. */
+  /** Adds the local interface to a bridge and returns the bridge's index, or removes it and returns null. */
   bridge(isMember: boolean): Promise<number | null>
   close(): Promise<void>
 }>
@@ -48,20 +57,27 @@ const with16 = (at: number, value: number) => {
   return frame
 }
 
-/** Frames that pass the kernel filter and must get no answer, with the reason that is counted. */
+/** Frames that pass the kernel's socket filter but must get no reply, each with the drop reason that is counted. */
 const DROPS: [string, (near: Link) => Uint8Array, ArpDrop][] = [
   ['a reply', () => request({ operation: 'reply' }), 'operation'],
   ['operation 3', () => with16(20, 3), 'operation'],
   ['a request sent to another MAC address', () => request({ destination: '02:00:00:00:00:77' }), 'destination'],
   ['a request sent to a multicast address', () => request({ destination: '01:00:5e:00:00:01' }), 'destination'],
-  ['a request from our address for another', () => request({ senderIp: MINE, targetIp: NOT_MINE }), 'notAnnounced'],
+  [
+    'a request from the claimed address for an unclaimed one',
+    () => request({ senderIp: MINE, targetIp: NOT_MINE }),
+    'notAnnounced',
+  ],
   ['hardware type 6', () => with16(14, 6), 'malformed'],
   ['protocol type IPv6', () => with16(16, 0x86dd), 'malformed'],
   ['hardware length 8', () => with16(18, 0x0804), 'malformed'],
   ['protocol length 16', () => with16(18, 0x0610), 'malformed'],
 ]
 
-/** What was dropped, once something is: on a busy machine that takes a while, and nothing else tells of it. */
+/**
+ * Polls until a drop is counted, for up to 5 s, and returns the non-zero drop counters. Drops raise no event and may be
+ * slow on a loaded machine.
+ */
 export async function dropped({ reflex, pass }: Wire, protocol: 'arp' | 'ndp'): Promise<[string, number][]> {
   const counted = () => Object.entries(reflex.counters().drops[protocol]).filter(([, count]) => count > 0)
   for (let waitedMs = 0; counted().length === 0 && waitedMs < 5000; waitedMs += 5) await pass(5)
@@ -73,9 +89,10 @@ function claimed(wire: Wire): void {
   wire.reflex.update([{ ip: MINE_TEXT, reach: 'all' }])
 }
 
+/** Registers the ARP and interface-list contract tests for one implementation. */
 export function netContract(name: string, open: () => Promise<Wire>): void {
   const on = (title: string, body: (wire: Wire) => Promise<void>): void => {
-    void test(`${name}: ${title}`, async () => {
+    void test(`layer 2 (${name}): ${title}`, async () => {
       const wire = await open()
       try {
         await body(wire)
@@ -84,7 +101,7 @@ export function netContract(name: string, open: () => Promise<Wire>): void {
       }
     })
   }
-  on('a request for a claimed address is answered to the one who asked', async (wire) => {
+  on('ARP fast path replies to the sender of a request for a claimed address', async (wire) => {
     claimed(wire)
     wire.inject(request())
     const mac = wire.near().mac ?? ''
@@ -96,7 +113,7 @@ export function netContract(name: string, open: () => Promise<Wire>): void {
     assert.deepEqual(wire.reflex.counters().addresses, [{ ip: MINE_TEXT, requests: 1, replies: 1 }])
   })
 
-  on('a probe from 0.0.0.0 is answered, and a request sent to our MAC address', async (wire) => {
+  on('ARP fast path replies to a probe from 0.0.0.0 and to a unicast request', async (wire) => {
     claimed(wire)
     wire.inject(request({ senderIp: 0 }))
     wire.inject(request({ destination: wire.near().mac ?? '' }))
@@ -107,7 +124,7 @@ export function netContract(name: string, open: () => Promise<Wire>): void {
   })
 
   for (const [title, frame, drop] of DROPS) {
-    on(`${title} is dropped as ${drop}`, async (wire) => {
+    on(`ARP fast path drops ${title} with reason ${drop}`, async (wire) => {
       claimed(wire)
       wire.inject(frame(wire.near()))
       assert.deepEqual(await dropped(wire, 'arp'), [[drop, 1]])
@@ -115,7 +132,7 @@ export function netContract(name: string, open: () => Promise<Wire>): void {
     })
   }
 
-  on('a VLAN-tagged request, and one cut at any byte, are not answered', async (wire) => {
+  on('ARP fast path ignores VLAN-tagged and truncated requests', async (wire) => {
     claimed(wire)
     const whole = request()
     wire.inject(Uint8Array.of(...whole.subarray(0, 12), 0x81, 0x00, 0x00, 0x05, ...whole.subarray(12)))
@@ -124,7 +141,7 @@ export function netContract(name: string, open: () => Promise<Wire>): void {
     assert.equal(wire.reflex.counters().addresses[0]?.requests, 0)
   })
 
-  on('an address claimed for another link is not answered here', async (wire) => {
+  on('ARP fast path does not reply for an address that is claimed on another interface', async (wire) => {
     claimed(wire)
     wire.reflex.update([{ ip: MINE_TEXT, reach: [wire.other().index] }])
     wire.inject(request())
@@ -135,7 +152,7 @@ export function netContract(name: string, open: () => Promise<Wire>): void {
     assert.equal((await wire.received()).length, 1)
   })
 
-  on('of many addresses each is answered, and no neighbour of them', async (wire) => {
+  on('ARP fast path replies for each of many claimed addresses but not for adjacent ones', async (wire) => {
     claimed(wire)
     const ips = Array.from({ length: 400 }, (_, i) => 0x0a00_0000 + 5 * i)
     wire.reflex.update(ips.map((ip) => ({ ip: `10.0.${(ip >> 8) & 255}.${ip & 255}`, reach: 'all' })))
@@ -143,7 +160,7 @@ export function netContract(name: string, open: () => Promise<Wire>): void {
     assert.equal((await wire.received()).length, 60)
   })
 
-  on('a given-up address falls silent, the others go on counting', async (wire) => {
+  on('ARP fast path stops replying for a released address and keeps the counters of the others', async (wire) => {
     claimed(wire)
     wire.reflex.update([{ ip: NOT_MINE_TEXT, reach: 'all' }])
     wire.inject(request({ targetIp: NOT_MINE }))
@@ -154,7 +171,7 @@ export function netContract(name: string, open: () => Promise<Wire>): void {
     assert.deepEqual(wire.reflex.counters().addresses, [{ ip: NOT_MINE_TEXT, requests: 1, replies: 1 }])
   })
 
-  on('what is sent arrives as it is; on a link that is not attached it is lost', async (wire) => {
+  on('ARP fast path sends a frame unmodified, and reports it as lost on an unattached interface', async (wire) => {
     claimed(wire)
     const frame = encode(gratuitous('request', MINE, wire.near().mac ?? ''))
     assert.equal(wire.reflex.send({ protocol: 'arp', index: wire.near().index }, frame), 'sent')
@@ -162,7 +179,7 @@ export function netContract(name: string, open: () => Promise<Wire>): void {
     assert.deepEqual((await wire.received()).map(toHex), [toHex(frame)])
   })
 
-  on('a detached link is silent; attached again it answers', async (wire) => {
+  on('ARP fast path stops replying on a detached interface and resumes when it is reattached', async (wire) => {
     claimed(wire)
     wire.reflex.detach({ protocol: 'arp', index: wire.near().index })
     wire.reflex.detach({ protocol: 'arp', index: wire.near().index })
@@ -173,7 +190,7 @@ export function netContract(name: string, open: () => Promise<Wire>): void {
     assert.equal((await wire.received()).length, 1)
   })
 
-  on('a stranger who announces our address is reported, by request and by reply', async (wire) => {
+  on('ARP fast path reports a conflict on a gratuitous request or reply from another host', async (wire) => {
     const conflicts: unknown[] = []
     wire.reflex.listen({ onConflict: (conflict) => conflicts.push(conflict), onSuspended: () => undefined })
     claimed(wire)
@@ -184,31 +201,28 @@ export function netContract(name: string, open: () => Promise<Wire>): void {
     assert.deepEqual(conflicts, [conflict, conflict])
   })
 
-  on(
-    'who says that it will beat again does so in time: else nothing is answered until it has, and has confirmed',
-    async (wire) => {
-      const pausesMs: number[] = []
-      wire.reflex.listen({ onSuspended: (pausedMs) => pausesMs.push(pausedMs), onConflict: () => undefined })
-      claimed(wire)
-      const answers = async (): Promise<number> => {
-        wire.inject(request())
-        return (await wire.received()).length
-      }
-      wire.reflex.beat(1500)
-      await wire.pass(700)
-      assert.equal(await answers(), 1)
-      await wire.pass(1500)
-      assert.deepEqual([await answers(), pausesMs], [0, []])
-      wire.reflex.beat(0)
-      assert.equal(await answers(), 0)
-      assert.ok(pausesMs.length === 1 && (pausesMs[0] ?? 0) >= 2200, `paused for ${pausesMs.join(' and ')} ms`)
-      wire.reflex.confirm()
-      await wire.pass(1800)
-      assert.equal(await answers(), 1)
-    },
-  )
+  on('ARP fast path stops replying when the watchdog expires, until the next heartbeat and confirm()', async (wire) => {
+    const pausesMs: number[] = []
+    wire.reflex.listen({ onSuspended: (pausedMs) => pausesMs.push(pausedMs), onConflict: () => undefined })
+    claimed(wire)
+    const answers = async (): Promise<number> => {
+      wire.inject(request())
+      return (await wire.received()).length
+    }
+    wire.reflex.beat(1500)
+    await wire.pass(700)
+    assert.equal(await answers(), 1)
+    await wire.pass(1500)
+    assert.deepEqual([await answers(), pausesMs], [0, []])
+    wire.reflex.beat(0)
+    assert.equal(await answers(), 0)
+    assert.ok(pausesMs.length === 1 && (pausesMs[0] ?? 0) >= 2200, `paused for ${pausesMs.join(' and ')} ms`)
+    wire.reflex.confirm()
+    await wire.pass(1800)
+    assert.equal(await answers(), 1)
+  })
 
-  on('links: listed with their state, and each change is reported', async (wire) => {
+  on('interface list has the state of each link and reports every change', async (wire) => {
     assert.equal(wire.near().up, true)
     assert.ok(wire.near().broadcast && wire.near().multicast && !wire.near().noArp && !wire.near().hasMaster)
     let changes = 0
@@ -220,7 +234,7 @@ export function netContract(name: string, open: () => Promise<Wire>): void {
     assert.ok(changes >= 2)
   })
 
-  on('links: an address that comes and goes is told, and which bridge a link is in', async (wire) => {
+  on('interface list reports added and removed addresses and bridge membership', async (wire) => {
     let changes = 0
     wire.links.onChange(() => changes++)
     assert.deepEqual([wire.near().addresses, wire.near().master], [[], null])
@@ -241,14 +255,14 @@ export function netContract(name: string, open: () => Promise<Wire>): void {
     assert.ok(changes >= 5)
   })
 
-  on('an address that comes leaves what is answered as it is', async (wire) => {
+  on('ARP fast path keeps replying when the interface gains an address', async (wire) => {
     claimed(wire)
     await wire.address('add', '192.0.2.1/24')
     wire.inject(request())
     assert.equal((await wire.received()).length, 1)
   })
 
-  on('an attached link that was down in between answers again', async (wire) => {
+  on('ARP fast path replies again after the link goes down and up', async (wire) => {
     claimed(wire)
     await wire.setUp(false)
     await wire.setUp(true)
@@ -256,7 +270,7 @@ export function netContract(name: string, open: () => Promise<Wire>): void {
     assert.equal((await wire.received()).length, 1)
   })
 
-  on('after close nothing is answered', async (wire) => {
+  on('ARP fast path does not reply after close()', async (wire) => {
     claimed(wire)
     wire.reflex.close()
     wire.inject(request())

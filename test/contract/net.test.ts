@@ -51,5 +51,5 @@ async function open(linkLocal: string | null): Promise<Wire> {
 netContract('simulated', () => open(null))
 ndpContract('simulated', () => open('fe80::1'))
 
-test('the kernel keeps the same contract (net-kernel.ts, in a network namespace)', () =>
+test('the native ARP/NDP fast path and interface list pass the contract tests in a network namespace', () =>
   runTestsInNamespace(join(import.meta.dirname, 'net-kernel.ts')))

@@ -16,7 +16,10 @@ import { fieldOf, Recorder, service } from './object-source.ts'
 const KILLS = 60
 const NAMES = 20
 
-/** A directory with some Services and what runs on it; all of it is gone after the test, however that ends. */
+/**
+ * Temporary directory of Services and the controllers that run on it. Everything is cleaned up after the test, even if
+ * it fails.
+ */
 class Scene {
   readonly dir: string
   readonly #sources: ObjectSource[] = []
@@ -43,7 +46,7 @@ class Scene {
     return join(this.dir, ...names)
   }
 
-  /** Starts as the controller, in this process. */
+  /** Opens the directory as a controller in this process. */
   async start(): Promise<Recorder> {
     const options = { namespace: 'metallb-system', log: createLog('none'), role: 'controller' } as const
     const source = openDirectory(this.dir, options)
@@ -53,7 +56,7 @@ class Scene {
     return recorder
   }
 
-  /** Starts a controller in a process of its own; `said` tells what it has printed so far. */
+  /** Starts a controller in a child process. `getOutput` returns what it has printed so far. */
   async spawn(...args: readonly string[]): Promise<{ child: ChildProcess; said: () => string }> {
     const script = new URL('object-source.child.ts', import.meta.url).pathname
     const child = spawn(process.execPath, [script, this.dir, ...args], { stdio: ['ignore', 'pipe', 'inherit'] })
@@ -82,7 +85,10 @@ class Scene {
   }
 }
 
-/** The turn that each Service's status on disk is from; fails on a file that is torn or about another address. */
+/**
+ * Returns the write sequence number in each Service's status file. Fails if a file is partially written or has the
+ * wrong address.
+ */
 async function turnsOnDisk(scene: Scene): Promise<Map<string, number>> {
   const turns = new Map<string, number>()
   for (const file of await readdir(scene.path('.status/services'))) {
@@ -96,20 +102,23 @@ async function turnsOnDisk(scene: Scene): Promise<Map<string, number>> {
   return turns
 }
 
-/** How often events were counted; fails on a torn file, and when a Service has more than one. */
+/**
+ * Returns the total count of all recorded events. Fails if a file is partially written or there are more files than
+ * Services.
+ */
 async function eventCounts(scene: Scene): Promise<number> {
   const files = await readdir(scene.path('.status/events'))
-  assert(files.length <= NAMES, 'one event per Service, however often it happens')
+  assert(files.length <= NAMES, 'repeated events are aggregated into one file per Service')
   const events = await Promise.all(files.map((file) => scene.readJson('.status/events', file)))
   return events.reduce<number>((sum, event) => sum + Number(fieldOf(event, 'count')), 0)
 }
 
-test(`a controller killed at ${KILLS} random moments loses and doubles nothing`, () =>
+test(`directory store loses and duplicates no write when the controller is killed at ${KILLS} random moments`, () =>
   Scene.play(async (scene) => {
     const written = new Map<string, number>()
     let counted = 0
     for (let run = 1; run <= KILLS; run++) {
-      // Later turns than any before, and another Service first, as some of them live for a few writes only.
+      // Each run uses higher sequence numbers and starts at another Service, because some runs last only a few writes.
       const { child, said } = await scene.spawn(String(run * 1_000_001), String(NAMES))
       await sleep(Math.random() * 30)
       await scene.kill(child)
@@ -117,8 +126,8 @@ test(`a controller killed at ${KILLS} random moments loses and doubles nothing`,
       const turns = await turnsOnDisk(scene)
       for (const [, name = '', turn] of confirmed) written.set(name, Number(turn))
       for (const [name, turn] of written)
-        assert(turn <= (turns.get(name) ?? -1), `${name} of turn ${turn} was lost: ${turns.get(name)}`)
-      // Each confirmed status is followed by its event; of the last one the event may be missing.
+        assert(turn <= (turns.get(name) ?? -1), `write ${turn} of ${name} was lost; the file has ${turns.get(name)}`)
+      // Each confirmed status write is followed by an event. The last event may be missing.
       const events = (await eventCounts(scene)) - counted
       assert(events <= confirmed.length + 1, `${confirmed.length} events became ${events}`)
       assert(events >= confirmed.length - 1, `${confirmed.length} events became ${events}`)
@@ -128,11 +137,11 @@ test(`a controller killed at ${KILLS} random moments loses and doubles nothing`,
     const turns = await turnsOnDisk(scene)
     assert(turns.size >= NAMES / 2, `only ${turns.size} Services were ever written`)
     for (const [name, turn] of turns) assert.equal(fieldOf(recorder.last(name), 'status', 'turn'), turn)
-    assert.deepEqual(await readdir(scene.path('.status/.tmp')), [], 'unfinished files of the killed ones are gone')
-    assert.equal((await scene.locks()).length, 1, 'locks of the killed ones are gone')
+    assert.deepEqual(await readdir(scene.path('.status/.tmp')), [], 'temporary files of killed controllers are removed')
+    assert.equal((await scene.locks()).length, 1, 'locks of killed controllers are removed')
   }))
 
-test('a second controller on the same directory is refused, and told which process is in its way', () =>
+test('directory store rejects a second controller and names the process that holds the lock', () =>
   Scene.play(async (scene) => {
     const { child } = await scene.spawn()
     const expected = new RegExp(`another controller, process ${child.pid}, already writes to `)
@@ -141,7 +150,7 @@ test('a second controller on the same directory is refused, and told which proce
     await scene.start()
   }))
 
-test('unfinished files and locks of processes that are gone are removed', () =>
+test('directory store removes the temporary files and locks of dead processes', () =>
   Scene.play(async (scene) => {
     await mkdir(scene.path('.status/.tmp'), { recursive: true })
     await writeFile(scene.path('.status/.tmp/1-1'), '{"apiVersion":')

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A controller reduced to its writes: for tests that need one in another process, to be killed or to be in the way. */
+/**
+ * Child process that performs only a controller's writes. Tests use it to kill a writer or to hold the directory lock.
+ */
 import { writeSync } from 'node:fs'
 import { createLog } from '../../src/lib/log.ts'
 import { openDirectory } from '../../src/manifests/directory.ts'
@@ -9,7 +11,7 @@ const directory = openDirectory(dir, { namespace: 'metallb-system', log: createL
 await directory.start({ onEvents: () => {}, onProblems: () => {} })
 writeSync(1, 'ready\n')
 
-// Each line says what the caller of writeStatus was told to be written. Without names: only hold the lock.
+// Each printed line confirms a completed writeStatus() call. With no Services, the process only holds the lock.
 for (let turn = Number(first); Number(names) > 0; turn++) {
   const object = { kind: 'Service', namespace: 'default', name: `svc-${turn % Number(names)}` }
   const status = { loadBalancer: { ingress: [{ ip: `192.0.2.${turn % Number(names)}` }] }, turn }

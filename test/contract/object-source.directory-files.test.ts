@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What only a directory can do: break, be edited, swapped, removed. One row per story. */
+/** Tests behaviour that is specific to a directory of manifests: files that are broken, edited, swapped or removed. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import {
@@ -28,7 +28,7 @@ import { fieldOf, Recorder, service } from './object-source.ts'
 type Role = 'controller' | 'speaker'
 type Opened = Readonly<{ directory: ObjectSource & ObjectSink; recorder: Recorder }>
 
-/** A directory of its own for a test, with what is started on it. */
+/** Temporary manifest directory for one test, with the sources opened on it. */
 class Scene {
   readonly dir = join(mkdtempSync(join(tmpdir(), 'metallb-files-')), 'manifests')
   readonly #opened: Opened[] = []
@@ -41,7 +41,7 @@ class Scene {
     return join(this.dir, ...names)
   }
 
-  /** In place, as `>` and many editors do. */
+  /** Writes a file in place, as shell redirection and many editors do. */
   write(name: string, text: string): void {
     mkdirSync(dirname(this.path(name)), { recursive: true })
     writeFileSync(this.path(name), text)
@@ -55,7 +55,7 @@ class Scene {
     return opened
   }
 
-  /** Changes something else and waits until it is told. */
+  /** Changes an unrelated file and waits for its event, so that all earlier events have been delivered. */
   async fence({ recorder }: Opened): Promise<void> {
     this.write('zz-fence.yaml', `${yaml('fence')}  sessionAffinity: "${Math.random()}"\n`)
     await recorder.applied('fence')
@@ -86,7 +86,7 @@ const problemsOf = ({ recorder }: Opened): unknown[] =>
 
 const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] = [
   [
-    'YAML and JSON are read at any depth; hidden files and other names are not',
+    'directory source reads YAML and JSON files recursively and skips hidden files and other extensions',
     async (scene) => {
       scene.write('a.yaml', yaml('a'))
       scene.write('deep/er/b.yml', yaml('b'))
@@ -99,7 +99,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a Service of another API group is not the Service of its name, and its flaws are not ours to judge',
+    'directory source ignores a Service of another API group, even an invalid one with the same name',
     async (scene) => {
       scene.write('a.yaml', yaml('web'))
       scene.write('b.yaml', 'apiVersion: serving.knative.dev/v1\nkind: Service\nmetadata: {name: web, labels: 7}\n')
@@ -109,7 +109,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a broken file is a problem with its line, and keeps what it held, while the rest goes on',
+    "directory source reports the line of a syntax error, keeps that file's previous objects, and reads other files",
     async (scene) => {
       scene.write('a.yaml', `${yaml('a')}---\n${yaml('b')}`)
       const opened = await scene.open()
@@ -119,13 +119,13 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
       assert.deepEqual(problemsOf(opened), [['notYaml', 'a.yaml', 16]])
       assert.equal(portOf(opened, 'a'), 80)
       scene.write('a.yaml', yaml('a', 82))
-      await opened.recorder.until('the file is cured', () => opened.recorder.problems.length === 0)
+      await opened.recorder.until('the file is fixed', () => opened.recorder.problems.length === 0)
       assert.equal(portOf(opened, 'a'), 82)
       assert.equal(opened.recorder.last('b'), undefined)
     },
   ],
   [
-    'a file that is broken from the start gives what can be read of it',
+    'directory source loads the valid documents of a file that is broken at startup',
     async (scene) => {
       scene.write('a.yaml', `${yaml('a')}---\nkind: [\n---\n${yaml('b')}`)
       const opened = await scene.open()
@@ -134,7 +134,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'an object that is refused keeps its last good version; its neighbours in the file change',
+    'directory source keeps the last valid version of an invalid object and updates others in the same file',
     async (scene) => {
       scene.write('a.yaml', `${poolYaml('pool', '[192.0.2.0/24]')}---\n${yaml('web')}`)
       const opened = await scene.open()
@@ -145,7 +145,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'of one object in two files the later path counts, and the problem names both places',
+    'directory source uses the later path for a duplicate object and reports both locations',
     async (scene) => {
       scene.write('b.yaml', `# second\n${yaml('web', 2)}`)
       scene.write('a.yaml', yaml('web', 1))
@@ -154,12 +154,12 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
       assert.deepEqual(problemsOf(opened), [['duplicateObject', 'b.yaml', 2]])
       assert.match(opened.recorder.problems[0]?.message ?? '', /\/a\.yaml:1 and .*\/b\.yaml:2/)
       rmSync(scene.path('b.yaml'))
-      await opened.recorder.until('the other one counts', () => portOf(opened, 'web') === 1)
+      await opened.recorder.until('the remaining definition applies', () => portOf(opened, 'web') === 1)
       assert.deepEqual(opened.recorder.problems, [])
     },
   ],
   [
-    'paths are ordered by bytes, so a-b.yaml comes before a/b.yaml and Z before a',
+    'directory source orders paths bytewise, so a-b.yaml precedes a/b.yaml and Z precedes a',
     async (scene) => {
       scene.write('a/b.yaml', yaml('web', 2))
       scene.write('a-b.yaml', yaml('web', 1))
@@ -168,7 +168,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a metallb.io object in another namespace is left out and named',
+    'directory source skips and reports a metallb.io object in another namespace',
     async (scene) => {
       scene.write('a.yaml', poolYaml('pool', '[192.0.2.0/24]').replace('name: pool', 'name: pool\n  namespace: other'))
       const opened = await scene.open()
@@ -177,7 +177,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'an editor that writes a temporary file and renames it makes one event',
+    'directory source emits one event when an editor renames a temporary file into place',
     async (scene) => {
       scene.write('a.yaml', yaml('a'))
       const opened = await scene.open()
@@ -191,7 +191,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a file that is written in pieces is read when it is whole',
+    'directory source waits until a file that is written in pieces is complete',
     async (scene) => {
       const opened = await scene.open()
       let reports = 0
@@ -208,7 +208,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a file that a shell has just emptied keeps what it held until its new content comes',
+    'directory source keeps the objects of a truncated file until new content arrives',
     async (scene) => {
       scene.write('a.yaml', yaml('a'))
       const opened = await scene.open()
@@ -222,7 +222,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a directory that is moved in, changed inside and removed is followed',
+    'directory source tracks a subdirectory that is moved in, modified and removed',
     async (scene) => {
       const opened = await scene.open()
       mkdirSync(join(scene.dir, '../new/sub'), { recursive: true })
@@ -238,7 +238,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a directory that is replaced by another of the same name is followed',
+    'directory source tracks a subdirectory that is replaced by another of the same name',
     async (scene) => {
       scene.write('sub/a.yaml', yaml('a'))
       const opened = await scene.open()
@@ -251,12 +251,12 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'while the whole directory is away everything stays as it was; the new one counts when it comes',
+    'directory source keeps its objects while the root directory is missing and loads its replacement',
     async (scene) => {
       scene.write('a.yaml', yaml('a'))
       const opened = await scene.open('speaker', `${scene.dir}/`)
       renameSync(scene.dir, `${scene.dir}-away`)
-      await opened.recorder.until('the directory is missed', () => opened.recorder.problems.length > 0)
+      await opened.recorder.until('the missing directory is reported', () => opened.recorder.problems.length > 0)
       assert.equal(opened.recorder.problems[0]?.code, 'unreadable')
       assert.equal(portOf(opened, 'a'), 80)
       mkdirSync(`${scene.dir}-new`)
@@ -268,7 +268,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a mounted ConfigMap is followed when kubelet swaps its ..data',
+    'directory source reloads a mounted ConfigMap when the kubelet swaps ..data',
     async (scene) => {
       scene.write('..1/a.yaml', yaml('a'))
       scene.write('..2/a.yaml', yaml('a', 81))
@@ -282,7 +282,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'links to directories are followed, but not in circles',
+    'directory source follows symlinks to directories without looping',
     async (scene) => {
       mkdirSync(join(scene.dir, '../elsewhere'))
       writeFileSync(join(scene.dir, '../elsewhere/a.yaml'), yaml('a'))
@@ -296,7 +296,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a pipe among the files is reported and holds nothing up',
+    'directory source reports a named pipe without blocking on it',
     async (scene) => {
       execFileSync('mkfifo', [scene.path('pipe.yaml')])
       scene.write('a.yaml', yaml('a'))
@@ -306,7 +306,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'ten thousand files at once, more than the kernel queues events for, are all seen',
+    'directory source sees 10,000 files created at once, which overflows the inotify queue',
     async (scene) => {
       const opened = await scene.open()
       scene.write('a.json', JSON.stringify(service('a')))
@@ -317,7 +317,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a problem about an object is located at its field, or at the nearest parent that is written',
+    'directory source locates a problem at its field, or at the nearest parent in the file',
     async (scene) => {
       scene.write('a.yaml', `# pools\n---\n${poolYaml('pool', '\n  - 192.0.2.0/24\n  - 192.0.3.0/24')}`)
       scene.write(
@@ -339,7 +339,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a spec is told as it is written, with nothing beside it',
+    'directory source delivers a spec as written, without defaults or a status',
     async (scene) => {
       scene.write('a.json', JSON.stringify(service('a', { externalTrafficPolicy: 'Local' })))
       const { recorder } = await scene.open()
@@ -349,7 +349,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'an own write is no event for the controller',
+    "directory source emits no event for the controller's own status write",
     async (scene) => {
       scene.write('web.yaml', yaml('web'))
       const opened = await scene.open('controller')
@@ -362,7 +362,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a status that stands in the manifest counts until the controller writes one',
+    'directory source uses the status in a manifest until the controller writes one',
     async (scene) => {
       scene.write('web.yaml', `${yaml('web')}status: {loadBalancer: {ingress: [{ip: 192.0.2.9}]}}\n`)
       const opened = await scene.open('controller')
@@ -375,26 +375,26 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a speaker that was there first sees .status appear, change, break and go',
+    'directory source of a running speaker sees .status being created, corrupted and removed',
     async (scene) => {
       scene.write('web.yaml', yaml('web'))
       const speaker = await scene.open()
       const controller = await scene.open('controller')
       await controller.directory.writeStatus(webStatus)
       const status = () => speaker.recorder.last('web')?.['status']
-      await speaker.recorder.until('the address came', () => status() !== undefined)
+      await speaker.recorder.until('the address appears', () => status() !== undefined)
       scene.write('.status/services/default.web.json', '{"half":')
       await speaker.recorder.until('the broken status is reported', () => speaker.recorder.problems.length > 0)
       assert.equal(speaker.recorder.problems[0]?.code, 'unreadableStatus')
       assert.deepEqual(status(), webStatus.status)
       rmSync(scene.path('.status'), { recursive: true })
-      await speaker.recorder.until('the address went', () => status() === undefined)
+      await speaker.recorder.until('the address is removed', () => status() === undefined)
       await controller.directory.writeStatus(webStatus)
       await speaker.recorder.until('the address is back', () => status() !== undefined)
     },
   ],
   [
-    'the status of what went while no controller ran is removed, unless a broken file may still hold it',
+    'directory store removes the status of objects deleted while no controller ran, unless a manifest is broken',
     async (scene) => {
       scene.write('web.yaml', yaml('web'))
       scene.write('broken.yaml', 'a: [')
@@ -419,7 +419,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'equal events are counted in one file, and only the newest files stay',
+    'directory store aggregates identical events in one file and keeps only the newest files',
     async (scene) => {
       const { directory } = await scene.open('controller')
       const event = { object: webStatus.object, type: 'Warning', reason: 'AllocationFailed', message: 'full' } as const
@@ -443,7 +443,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a name that would leave the directory is no name',
+    'directory source rejects an object name with path traversal',
     async (scene) => {
       scene.write('a.yaml', yaml('"../../evil"'))
       const opened = await scene.open('controller')
@@ -452,7 +452,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'names of full length have a status too',
+    'directory store writes the status of an object whose name has the maximum length',
     async (scene) => {
       const { directory } = await scene.open('controller')
       const name = `${'a.'.repeat(126)}b`
@@ -465,7 +465,7 @@ const STORIES: readonly (readonly [string, (scene: Scene) => Promise<void>])[] =
     },
   ],
   [
-    'a copy of a file under another name is told as a duplicate, not as a change',
+    'directory source reports a copied file as a duplicate instead of a change',
     async (scene) => {
       scene.write('a.yaml', yaml('a'))
       const opened = await scene.open()
@@ -491,17 +491,27 @@ for (const [name, play] of STORIES) {
 }
 
 const FAULTS: readonly (readonly [string, (dir: string) => string, Role, RegExp])[] = [
-  ['no directory', (dir) => join(dir, 'none'), 'speaker', /none: it does not exist; expected a directory of manifests/],
   [
-    'a file',
+    'a missing directory',
+    (dir) => join(dir, 'none'),
+    'speaker',
+    /none: it does not exist; expected a directory of manifests/,
+  ],
+  [
+    'a path that is a file',
     (dir) => join(dir, 'file'),
     'controller',
     /file: it is not a directory; expected a directory of manifests/,
   ],
-  ['a .status that cannot be made', (dir) => dir, 'controller', /^cannot write .*\.status.*: it is not a directory$/],
+  [
+    'a .status directory that cannot be created',
+    (dir) => dir,
+    'controller',
+    /^cannot write .*\.status.*: it is not a directory$/,
+  ],
 ]
 for (const [name, pathIn, role, message] of FAULTS) {
-  test(`one clear sentence for ${name}`, async () => {
+  test(`directory source fails to start with a clear error for ${name}`, async () => {
     const dir = mkdtempSync(join(tmpdir(), 'metallb-fault-'))
     writeFileSync(join(dir, 'file'), '')
     writeFileSync(join(dir, '.status'), '')

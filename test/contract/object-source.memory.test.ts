@@ -3,7 +3,7 @@ import { MemoryObjects } from '../sim/memory-objects.ts'
 import { asObject, objectSourceContract } from './object-source.ts'
 
 for (const versioned of [false, true])
-  objectSourceContract(versioned ? 'memory with versions' : 'memory', async () => {
+  objectSourceContract(versioned ? 'in-memory with resourceVersions' : 'memory', async () => {
     const api = new MemoryObjects({ versioned })
     return {
       openController: () => api.open(),

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What every object source and sink owes to controller and speaker, whatever stands behind it. Each implementation is
- * put through this suite by a test file of its own, which says how users change objects there.
+ * Contract tests that every `ObjectSource` and `ObjectSink` must pass. Each implementation runs them from its own test
+ * file, which defines how a user changes objects in that backend.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeObject, ObjectEvent, ObjectListener, ObjectSink, ObjectSource } from '../../src/lib/object.ts'
 import type { Problem } from '../../src/lib/problem.ts'
 
-/** An object as a user writes it. */
+/** Kubernetes object as a user writes it in a manifest. */
 export type Manifest = Readonly<{
   apiVersion: string
   kind: string
@@ -16,9 +16,12 @@ export type Manifest = Readonly<{
   [section: string]: unknown
 }>
 
-/** One world of objects, empty at first. */
+/** Store of Kubernetes objects behind the source under test. It starts empty. */
 export interface World {
-  /** The one that writes, then those that only read. May be called again after the last one was stopped. */
+  /**
+   * Opens the source and sink of the controller, the only writer. It may be called again once the previous one has
+   * stopped.
+   */
   openController(): ObjectSource & ObjectSink
   openSpeaker(): ObjectSource
   apply(manifest: Manifest): Promise<void>
@@ -26,10 +29,13 @@ export interface World {
   close(): Promise<void>
 }
 
-/** Longer than any source needs, on a busy machine, too; shorter than a person waits for a failing test. */
+/**
+ * Timeout for every wait: enough for any source on a loaded machine, yet short enough for a failing test to end
+ * promptly.
+ */
 const PATIENCE_MS = 30_000
 
-/** Remembers what a source tells and lets a test wait for it. */
+/** Records the events and problems that an object source delivers, and lets a test wait for them. */
 export class Recorder implements ObjectListener {
   readonly events: ObjectEvent[] = []
   readonly batches: (readonly ObjectEvent[])[] = []
@@ -47,17 +53,20 @@ export class Recorder implements ObjectListener {
     this.#notify()
   }
 
-  /** Takes all events told so far. */
+  /** Removes all recorded events and returns them as "type name" strings. */
   take(): string[] {
     return this.events.splice(0).map(({ type, object }) => `${type} ${object.metadata.name}`)
   }
 
-  /** Resolves as soon as this holds; fails, saying what was told instead, when it never does. */
+  /** Resolves as soon as the condition holds. On timeout, fails with the events and problems recorded so far. */
   async until(what: string, holds: () => boolean): Promise<void> {
     const deadline = performance.now() + PATIENCE_MS
     while (!holds()) {
       const leftMs = deadline - performance.now()
-      assert(leftMs > 0, `never: ${what}; told ${JSON.stringify({ events: this.events, problems: this.problems })}`)
+      assert(
+        leftMs > 0,
+        `timed out waiting until ${what}; received ${JSON.stringify({ events: this.events, problems: this.problems })}`,
+      )
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, leftMs)
         this.#wake.push(() => {
@@ -68,7 +77,7 @@ export class Recorder implements ObjectListener {
     }
   }
 
-  /** The last version told of an object; undefined when it is deleted or was never told. */
+  /** Returns the last delivered version of an object, or undefined if it was deleted or never delivered. */
   last(name: string): KubeObject | undefined {
     const event = this.events.findLast(({ object }) => object.metadata.name === name)
     return event?.type === 'applied' ? event.object : undefined
@@ -100,7 +109,7 @@ export const pool = (name: string, addresses: readonly string[]): Manifest => ({
   spec: { addresses },
 })
 
-/** A field deep in something unchecked; undefined when it is not there. */
+/** Returns the value at a path in unstructured data, or undefined if the path does not exist. */
 export function fieldOf(value: unknown, ...path: readonly (string | number)[]): unknown {
   return path.reduce<unknown>(
     (at, step) => (typeof at === 'object' && at !== null ? Reflect.get(at, step) : undefined),
@@ -108,7 +117,7 @@ export function fieldOf(value: unknown, ...path: readonly (string | number)[]): 
   )
 }
 
-/** A manifest as a source hands it on, for worlds that have no files. */
+/** Converts a manifest to the object that a source delivers, for backends without files. */
 export function asObject({ metadata, ...rest }: Manifest): KubeObject {
   const { name, namespace, annotations, labels } = metadata
   return {
@@ -127,17 +136,17 @@ function texts(map: unknown): Record<string, string> {
 }
 
 const ref = (name: string) => ({ kind: 'Service', namespace: 'default', name })
-/** As an API server has it, which fills in ipMode. */
+/** Returns a Service status as the API server stores it, including the defaulted ipMode. */
 const statusOf = (ip: string) => ({ loadBalancer: { ingress: [{ ip, ipMode: 'VIP' }] } })
 const addressesOf = (object: KubeObject): unknown => fieldOf(object, 'status', 'loadBalancer', 'ingress')
 const POOL = 'metallb.io/ip-allocated-from-pool'
 
 type Stage = Readonly<{ world: World; start(source: ObjectSource): Promise<Recorder> }>
 
-/** The suite. `makeWorld` is called once for each test. */
+/** Registers the contract tests for one object source. `createBackend` is called once per test. */
 export function objectSourceContract(name: string, makeWorld: () => Promise<World>): void {
   for (const [rule, play] of RULES) {
-    test(`${name}: ${rule}`, async () => {
+    test(`object source (${name}) ${rule}`, async () => {
       const world = await makeWorld()
       const started: ObjectSource[] = []
       const start = async (source: ObjectSource): Promise<Recorder> => {
@@ -156,7 +165,7 @@ export function objectSourceContract(name: string, makeWorld: () => Promise<Worl
   }
 }
 
-/** Changes something else and waits until it is told: whatever else was to be told before has been told then. */
+/** Changes an unrelated object and waits for its event, so that all earlier events have been delivered. */
 async function fence(world: World, recorder: Recorder): Promise<void> {
   const { metadata, ...rest } = service('fence')
   await world.apply({ ...rest, metadata: { ...metadata, annotations: { 'example.com/fence': `${Math.random()}` } } })
@@ -165,7 +174,7 @@ async function fence(world: World, recorder: Recorder): Promise<void> {
 
 const RULES: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
   [
-    'the initial objects come as one batch before start resolves',
+    'delivers the initial objects as one batch before start() resolves',
     async ({ world, start }) => {
       await world.apply(service('web'))
       await world.apply(pool('a', ['192.0.2.0/24']))
@@ -178,11 +187,11 @@ const RULES: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
     },
   ],
   [
-    'a world without objects gives one empty batch',
+    'delivers one empty batch if there are no objects',
     async ({ world, start }) => assert.deepEqual((await start(world.openSpeaker())).batches, [[]]),
   ],
   [
-    'objects have metadata in full',
+    'fills in the namespace, labels and annotations of each object',
     async ({ world, start }) => {
       await world.apply(service('web'))
       const { metadata } = await (await start(world.openSpeaker())).applied('web')
@@ -191,7 +200,7 @@ const RULES: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
     },
   ],
   [
-    'metallb.io objects come with the defaults of their CRD',
+    'applies the CRD defaults to metallb.io objects',
     async ({ world, start }) => {
       await world.apply(pool('a', ['192.0.2.0/24']))
       const object = await (await start(world.openSpeaker())).applied('a')
@@ -199,7 +208,7 @@ const RULES: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
     },
   ],
   [
-    'a new object, a change and a deletion are told once each',
+    'delivers one event each for a creation, an update and a deletion',
     async ({ world, start }) => {
       const recorder = await start(world.openSpeaker())
       await world.apply(service('web'))
@@ -216,7 +225,7 @@ const RULES: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
     },
   ],
   [
-    'an object that is applied again without a change is not told again',
+    'delivers no event for an object that is reapplied unchanged',
     async ({ world, start }) => {
       await world.apply(service('web'))
       const recorder = await start(world.openSpeaker())
@@ -227,7 +236,7 @@ const RULES: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
     },
   ],
   [
-    'a written status and annotation reach every other reader as one event',
+    'delivers a written status and annotation to other readers as one event',
     async ({ world, start }) => {
       await world.apply(service('web'))
       const controller = world.openController()
@@ -245,7 +254,7 @@ const RULES: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
     },
   ],
   [
-    'null removes an annotation, also one that the user brought along',
+    'removes an annotation that is written as null, even one set by the user',
     async ({ world, start }) => {
       const own = { name: 'web', namespace: 'default', annotations: { [POOL]: 'old', 'example.com/mine': 'yes' } }
       await world.apply({ ...service('web'), metadata: own })
@@ -258,7 +267,7 @@ const RULES: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
     },
   ],
   [
-    'the writer hears nothing new of its own write, and sees it with the next change',
+    'never shows the writer a status older than its write, and includes it in the next update',
     async ({ world, start }) => {
       await world.apply(service('web'))
       const controller = world.openController()
@@ -274,7 +283,7 @@ const RULES: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
     },
   ],
   [
-    'what was written is there after a restart',
+    'keeps a written status and annotation across a restart',
     async ({ world, start }) => {
       await world.apply(service('web'))
       const controller = world.openController()
@@ -286,7 +295,7 @@ const RULES: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
     },
   ],
   [
-    'an object that was deleted comes back without what was written about it',
+    'recreates a deleted object without its previous status and annotations',
     async ({ world, start }) => {
       await world.apply(service('web'))
       const controller = world.openController()
@@ -301,7 +310,7 @@ const RULES: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
     },
   ],
   [
-    'a status that comes too late for a deleted object is dropped',
+    'discards a status write for a deleted object',
     async ({ world, start }) => {
       const controller = world.openController()
       const recorder = await start(controller)
@@ -311,7 +320,7 @@ const RULES: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
     },
   ],
   [
-    'a writer that stopped listening still writes',
+    'still writes statuses and events after stop()',
     async ({ world, start }) => {
       await world.apply(service('web'))
       const controller = world.openController()
@@ -324,7 +333,7 @@ const RULES: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
     },
   ],
   [
-    'what changed before refresh has been told when it resolves',
+    'delivers all earlier changes before refresh() resolves',
     async ({ world, start }) => {
       await world.apply(service('held'))
       await world.apply(service('old'))
@@ -343,7 +352,7 @@ const RULES: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
     },
   ],
   [
-    'nothing is told after stop',
+    'delivers no events after stop()',
     async ({ world, start }) => {
       const stopped = world.openSpeaker()
       const silent = await start(stopped)
@@ -355,7 +364,7 @@ const RULES: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
     },
   ],
   [
-    'a bad object is a problem, its neighbours and its last good version stay',
+    'keeps the last valid version of an invalid object and delivers other objects',
     async ({ world, start }) => {
       await world.apply(pool('a', ['192.0.2.0/24']))
       const recorder = await start(world.openSpeaker())

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The speaker's sockets for permits, with real issuers on loopback addresses. */
+/** Tests the speaker's UDP sockets for announce permits, with real issuer sockets on loopback addresses. */
 import assert from 'node:assert/strict'
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
 import { test } from 'node:test'
@@ -14,7 +14,7 @@ async function bind(address: string, port: number): Promise<Socket> {
   return socket
 }
 
-test('PermitSockets: each issuer has its own socket, which takes no datagram from another one and is closed when idle', async (t) => {
+test('PermitSockets uses one socket per issuer, ignores datagrams from other issuers, and closes idle sockets', async (t) => {
   const honest = await bind('127.0.0.2', 0)
   const { port } = honest.address()
   const forged = await bind('127.0.0.3', port)

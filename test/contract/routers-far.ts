@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The other side of routers-kernel.ts, in a namespace of its own: prints its neighbours on an interface whenever they change. */
+/**
+ * Peer process for router-discovery-kernel.ts, in a separate network namespace. Prints the neighbors on an interface
+ * whenever they change.
+ */
 import { systemClock } from '../../src/lib/clock.ts'
 import { openLinks } from '../../src/os/links.ts'
 import { openRouters } from '../../src/os/routers.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * FRR on the other side of a wire without any address but the link-local ones; routers.test.ts runs this file in a network
- * namespace of its own, as root, for FRR's daemons become a user of their own.
+ * Tests unnumbered peering with FRR over a link that has only link-local addresses. router-discovery.test.ts runs this
+ * file in a dedicated network namespace. It needs root, because the FRR daemons switch to their own user.
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -35,12 +35,12 @@ const vtysh = (command: string): string =>
     stdio: ['ignore', 'pipe', 'ignore'],
   })
 
-/** A BGP OPEN: 16 bytes of ones, the length, the type. */
+/** Returns whether the received data starts with a BGP OPEN: a 16-byte marker of ones, the length and type 1. */
 function hasOpen({ text }: Listening): boolean {
   return text.startsWith('\u00ff'.repeat(16)) && text.charCodeAt(18) === 1
 }
 
-/** Where bgpd takes its neighbour to be; nothing before it answers. */
+/** Returns the neighbor address that bgpd has learned, or an empty string while bgpd is not responding. */
 function neighborOfFrr(): string {
   try {
     const { far } = JSON.parse(vtysh('show bgp neighbors far json'))
@@ -77,21 +77,21 @@ after(async () => {
   await other.close()
 })
 
-test('FRR is found; it learns us by an advertisement of lifetime 0, and dials us', async () => {
+test('router discovery finds FRR, and FRR learns this node from a lifetime-0 router advertisement and connects', async () => {
   const visitors: PeerStream[] = []
   near.routers.watch(['near'])
-  await until(() => near.told.length > 0, 'FRR to be heard', LONG_MS)
+  await until(() => near.told.length > 0, 'FRR to be discovered', LONG_MS)
   const [link] = JSON.parse(other.run('ip', '-json', '-6', 'address', 'show', 'dev', 'far', 'scope', 'link'))
   const there = link.addr_info[0].local
   assert.deepEqual(near.told, [there])
-  await until(() => neighborOfFrr() === near.linkLocal(), 'FRR to learn us', LONG_MS)
+  await until(() => neighborOfFrr() === near.linkLocal(), 'FRR to learn the local address', LONG_MS)
   const listener = await openPeerSockets().listen({
     local: { address: '::', port: BGP },
     peers: new Map([[`${there}%near`, { minTtl: 1 }]]),
     onStream: (stream) => visitors.push(stream),
     onFault: noFault,
   })
-  await until(() => visitors.length > 0, 'FRR to dial', LONG_MS)
+  await until(() => visitors.length > 0, 'FRR to connect', LONG_MS)
   const [visitor] = visitors
   assert.ok(visitor)
   assert.deepEqual(
@@ -104,7 +104,7 @@ test('FRR is found; it learns us by an advertisement of lifetime 0, and dials us
   visitor.destroy()
 })
 
-test('FRR takes a connection from our link-local address, as its peer', async () => {
+test('FRR accepts a BGP connection from the local link-local address', async () => {
   const to = { address: `${near.routers.neighbours('near')[0]}%near`, port: BGP }
   const stream = await openPeerSockets().dial({ to, timeoutMs: LONG_MS })
   assert.equal(stream.local?.address, `${near.linkLocal()}%near`)
@@ -113,10 +113,10 @@ test('FRR takes a connection from our link-local address, as its peer', async ()
   stream.destroy()
 })
 
-test('with the link the neighbour goes, and comes back with it', async () => {
+test('router discovery drops FRR when the link goes down and finds it again when the link is up', async () => {
   other.run('ip', 'link', 'set', 'far', 'down')
-  await until(() => near.routers.neighbours('near').length === 0, 'it to be gone', LONG_MS)
+  await until(() => near.routers.neighbours('near').length === 0, 'the neighbor to disappear', LONG_MS)
   other.run('ip', 'link', 'set', 'far', 'up')
-  await until(() => near.routers.neighbours('near').length > 0, 'it to be back', LONG_MS)
+  await until(() => near.routers.neighbours('near').length > 0, 'the neighbor to reappear', LONG_MS)
   assert.deepEqual(near.said, [])
 })

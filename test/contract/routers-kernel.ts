@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Router discovery on Linux; routers.test.ts runs this file in a network namespace of its own. */
+/**
+ * Tests IPv6 router discovery for unnumbered BGP on Linux. router-discovery.test.ts runs this file in a dedicated
+ * network namespace.
+ */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -25,7 +28,7 @@ afterEach(async () => {
   for (const clean of cleaning.splice(0).toReversed()) await clean()
 })
 
-/** Watched, with nobody at the far end but a station that sends what it is told. */
+/** Starts router discovery on a link whose far end is a tap for injecting and capturing frames. */
 async function openTapped(): Promise<Near & { tap: Tap }> {
   wire()
   cleaning.push(() => ip('link', 'del', 'near'))
@@ -40,7 +43,7 @@ async function openTapped(): Promise<Near & { tap: Tap }> {
   return { ...near, tap }
 }
 
-test('two namespaces learn each other, lose each other with the link, and find each other again', async () => {
+test('router discovery in two namespaces finds the peer, loses it on link down, and finds it again', async () => {
   const other = await OtherNamespace.open()
   cleaning.push(() => other.close())
   wire()
@@ -54,14 +57,14 @@ test('two namespaces learn each other, lose each other with the link, and find e
   near.routers.watch(['near'])
   const child = other.start(process.execPath, FAR, 'far')
   const heard = linesOf(child)
-  await until(() => heard.length >= 2 && near.told.length > 0, 'each other', LONG_MS)
+  await until(() => heard.length >= 2 && near.told.length > 0, 'both sides to discover each other', LONG_MS)
   const [link] = JSON.parse(other.run('ip', '-json', '-6', 'address', 'show', 'dev', 'far', 'scope', 'link'))
   assert.deepEqual(heard, ['ready', near.linkLocal()])
   assert.deepEqual(near.told, [link.addr_info[0].local])
   ip('link', 'set', 'near', 'down')
-  await until(() => near.told.at(-1) === '' && heard.at(-1) === 'nobody', 'both to be alone', LONG_MS)
+  await until(() => near.told.at(-1) === '' && heard.at(-1) === 'nobody', 'both sides to lose their neighbor', LONG_MS)
   ip('link', 'set', 'near', 'up')
-  await until(() => near.told.length === 3 && heard.length === 4, 'each other again', LONG_MS)
+  await until(() => near.told.length === 3 && heard.length === 4, 'both sides to rediscover each other', LONG_MS)
   assert.deepEqual([near.told[2], heard[3]], [near.told[0], near.linkLocal()])
   near.routers.watch([])
   assert.deepEqual(near.routers.neighbours('near'), [])
@@ -71,26 +74,26 @@ test('two namespaces learn each other, lose each other with the link, and find e
 const PEER = 'fe800000000000000000000000000001'
 const ADVERTISED = '8600 0000 40 00 001e 00000000 00000000'
 const HOSTILE: [string, Sent][] = [
-  ['a hop limit of 254', { from: PEER, hopLimit: 254, message: ADVERTISED }],
-  ['a hop limit of 0', { from: PEER, hopLimit: 0, message: ADVERTISED }],
-  ['from a global address', { from: '20010db8000000000000000000000001', message: ADVERTISED }],
-  ['a wrong checksum', { from: PEER, message: ADVERTISED, spoil: true }],
-  ['code 1', { from: PEER, message: ADVERTISED.replace('8600', '8601') }],
-  ['cut off', { from: PEER, message: ADVERTISED.slice(0, -3) }],
-  ['an option without length', { from: PEER, message: `${ADVERTISED} 0100 000000000000` }],
-  ['a neighbour advertisement', { from: PEER, message: `8800 0000 e0000000 ${PEER} 0201 020000000001` }],
+  ['an advertisement with hop limit 254', { from: PEER, hopLimit: 254, message: ADVERTISED }],
+  ['an advertisement with hop limit 0', { from: PEER, hopLimit: 0, message: ADVERTISED }],
+  ['an advertisement from a global address', { from: '20010db8000000000000000000000001', message: ADVERTISED }],
+  ['an advertisement with a wrong checksum', { from: PEER, message: ADVERTISED, spoil: true }],
+  ['an advertisement with ICMPv6 code 1', { from: PEER, message: ADVERTISED.replace('8600', '8601') }],
+  ['a truncated advertisement', { from: PEER, message: ADVERTISED.slice(0, -3) }],
+  ['an advertisement with a zero-length option', { from: PEER, message: `${ADVERTISED} 0100 000000000000` }],
+  ['a neighbor advertisement', { from: PEER, message: `8800 0000 e0000000 ${PEER} 0201 020000000001` }],
   ['a redirect', { from: PEER, message: `8900 0000 00000000 ${PEER} ${PEER}` }],
 ]
 
-test('hostile messages are dropped; a good one behind them is heard', async () => {
+test('router discovery accepts a valid advertisement that follows invalid messages', async () => {
   const { tap, routers, told } = await openTapped()
   for (const [, sent] of HOSTILE) tap.send(frame(sent))
   tap.send(frame({ from: `${PEER.slice(0, -1)}2`, message: ADVERTISED }))
-  await until(() => told.length > 0, 'the good one', LONG_MS)
+  await until(() => told.length > 0, 'the valid advertisement', LONG_MS)
   assert.deepEqual([told, routers.neighbours('near')], [['fe80::2'], ['fe80::2']])
 })
 for (const [name, sent] of HOSTILE) {
-  test(`hostile: ${name}`, async () => {
+  test(`router discovery ignores ${name}`, async () => {
     const { tap, told } = await openTapped()
     tap.send(frame(sent))
     await tap.settle()
@@ -98,7 +101,7 @@ for (const [name, sent] of HOSTILE) {
   })
 }
 
-test('what we send: hop limit 255, our link-local address, lifetime 0, our MAC address; once more for who asks', async () => {
+test('router discovery advertises with hop limit 255, lifetime 0 and the local MAC address, and replies to solicitations', async () => {
   const { tap, links, linkLocal } = await openTapped()
   const { mac } = links.list().find(({ name }) => name === 'near') ?? {}
   const sent: string[] = []
@@ -125,16 +128,16 @@ test('what we send: hop limit 255, our link-local address, lifetime 0, our MAC a
   tap.send(frame({ from: PEER, message: '8500 0000 00000000' }))
   const startedMs = performance.now()
   await collect(4, '86')
-  assert.ok(performance.now() - startedMs < 6000, 'sooner than the next one is due')
+  assert.ok(performance.now() - startedMs < 6000, 'the reply precedes the next periodic advertisement')
 })
 
 function isMessage(hex: string, type: string): boolean {
   return hex.startsWith('86dd6', 24) && hex.startsWith('3aff', 40) && hex.startsWith(type, 108)
 }
 
-test('a flood of made-up routers: the first few are kept, and the loop goes on', async () => {
+test('router discovery keeps only the first few routers of a flood without blocking the event loop', async () => {
   const { tap, told, said } = await openTapped()
-  // The kernel takes each of them for a default router, which makes it slow.
+  // The kernel would install each one as a default router, which is slow.
   execFileSync('sysctl', ['-qw', 'net.ipv6.conf.near.accept_ra=0'])
   tap.send(frame({ from: PEER, message: ADVERTISED }))
   await until(() => told.length > 0, 'the router', LONG_MS)
@@ -151,7 +154,7 @@ test('a flood of made-up routers: the first few are kept, and the loop goes on',
   assert.ok(turns > 5)
 })
 
-test('only what is watched is heard, as soon as it is there', async () => {
+test('router discovery listens only on watched interfaces, including one that appears later', async () => {
   ip('link', 'add', 'other', 'type', 'veth', 'peer', 'name', 'beyond')
   cleaning.push(() => ip('link', 'del', 'other'))
   enableIpv6('other')
@@ -176,12 +179,12 @@ test('only what is watched is heard, as soon as it is there', async () => {
   assert.deepEqual([near.told, near.routers.neighbours('other')], [['fe80::1'], []])
   near.routers.watch(['other'])
   beyond.send(frame({ from: PEER.replace(/1$/, '5'), message: ADVERTISED }))
-  await until(() => near.routers.neighbours('other')[0] === 'fe80::5', 'the other', LONG_MS)
+  await until(() => near.routers.neighbours('other')[0] === 'fe80::5', 'the router on the other interface', LONG_MS)
   assert.deepEqual(near.routers.neighbours('near'), [])
   assert.deepEqual(groups(), ['other'])
 })
 
-/** Interfaces on which somebody listens to all routers. */
+/** Returns the interfaces that have joined the all-routers multicast group (ff02::2). */
 function groups(): string[] {
   const lines = readFileSync('/proc/net/igmp6', 'utf8').split('\n')
   return lines.flatMap((line) => {
@@ -194,15 +197,15 @@ function descriptors(): number {
   return readdirSync('/proc/self/fd').length
 }
 
-test('a hundred times watched and not: no descriptor stays open', async () => {
+test('router discovery leaks no file descriptors over 100 cycles of starting and stopping a watch', async () => {
   const { routers } = await openTapped()
   const before = descriptors()
   for (let round = 0; round < 100; round++) {
     routers.watch([])
     routers.watch(['near'])
   }
-  await until(() => descriptors() <= before, 'them to be closed', LONG_MS)
+  await until(() => descriptors() <= before, 'the sockets to be closed', LONG_MS)
   routers.close()
   routers.close()
-  await until(() => descriptors() < before, 'the last', LONG_MS)
+  await until(() => descriptors() < before, 'the last socket to be closed', LONG_MS)
 })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A wire from this namespace into another one, routers on it, and messages of routers as frames. */
+/**
+ * Fixture for router discovery tests: a veth pair into another namespace, router discovery on the local end, and ICMPv6
+ * frames to inject.
+ */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
@@ -12,14 +15,14 @@ import { openRouters } from '../../src/os/routers.ts'
 import { enableIpv6, ip, until } from '../lab/wire-namespace.ts'
 
 /**
- * An empty network namespace, and one of processes: whatever runs there ends with `close`, or with this process, however
- * that ends.
+ * Empty network namespace with its own PID namespace. Everything in it is killed by `close`, or when this process exits
+ * for any reason.
  */
 export class OtherNamespace {
   readonly #holder: ChildProcess
   readonly #children: ChildProcess[] = []
 
-  /** `holder` has made it. */
+  /** `holder` is the process that created the namespaces and keeps them alive. */
   constructor(holder: ChildProcess) {
     this.#holder = holder
   }
@@ -40,7 +43,7 @@ export class OtherNamespace {
     return new OtherNamespace(holder)
   }
 
-  /** Moves an interface there. */
+  /** Moves a network interface into the namespace. */
   take(name: string): void {
     ip('link', 'set', name, 'netns', String(this.#holder.pid))
   }
@@ -70,7 +73,7 @@ export class OtherNamespace {
   }
 }
 
-/** What a child prints, line by line. */
+/** Returns an array to which each line of the child's stdout is appended as it arrives. */
 export function linesOf({ stdout }: ChildProcess): string[] {
   const lines: string[] = []
   if (stdout) createInterface({ input: stdout }).on('line', (line) => lines.push(line))
@@ -80,15 +83,15 @@ export function linesOf({ stdout }: ChildProcess): string[] {
 export type Near = Readonly<{
   links: Links
   routers: Routers
-  /** The neighbours on `near`, after each change. */
+  /** Space-separated neighbor addresses on `near`, one entry per change. */
   told: string[]
-  /** Faults. */
+  /** Messages of the errors that router discovery reported. */
   said: string[]
   linkLocal(): string
   close(): void
 }>
 
-/** Routers on this side; nothing is watched yet. */
+/** Creates router discovery in this namespace. No interface is watched yet. */
 export function openNear(): Near {
   const links = openLinks()
   const said: string[] = []
@@ -113,7 +116,10 @@ export function openNear(): Near {
   }
 }
 
-/** `near` here and `far`, both with IPv6; not up on the far side where that is moved elsewhere. */
+/**
+ * Creates the veth pair `near` and `far` with IPv6. `far` is left down, because the caller may move it to another
+ * namespace.
+ */
 export function wire(): void {
   ip('link', 'add', 'near', 'type', 'veth', 'peer', 'name', 'far')
   enableIpv6('near')
@@ -126,7 +132,10 @@ export async function untilLinkLocal({ linkLocal }: Near): Promise<void> {
 
 export type Sent = Readonly<{ from: string; hopLimit?: number; message: string; spoil?: boolean }>
 
-/** A message to all nodes, in the frame that carries it. `from`: 16 bytes as hex. */
+/**
+ * Returns an Ethernet frame that carries an ICMPv6 message to all nodes. `from` is the IPv6 source address as 32 hex
+ * digits.
+ */
 export function frame({ from, hopLimit = 255, message, spoil = false }: Sent): Uint8Array {
   const icmp = fromHex(message)
   const bytes = new Uint8Array(54 + icmp.length)
@@ -144,7 +153,7 @@ export function frame({ from, hopLimit = 255, message, spoil = false }: Sent): U
   return bytes
 }
 
-/** RFC 4443 §2.3, over both addresses, length and next header, and the message. */
+/** Computes the ICMPv6 checksum over the pseudo-header and the message (RFC 4443 §2.3). */
 function checksum(bytes: Uint8Array, length: number): number {
   let sum = length + 58
   for (let at = 0; at < bytes.length; at++) sum += (bytes[at] ?? 0) << (at % 2 === 0 ? 8 : 0)

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from '../lab/wire-namespace.ts'
 
-test('routers on our links are found, and find us (routers-kernel.ts, in a network namespace)', () =>
+test('IPv6 router discovery finds neighbors and advertises this node, in a network namespace', () =>
   runTestsInNamespace(join(import.meta.dirname, 'routers-kernel.ts')))
 
-test('FRR finds us and we find FRR on a link without addresses (routers-frr-kernel.ts, in a network namespace)', () =>
+test('IPv6 router discovery interoperates with FRR on a link with only link-local addresses', () =>
   runTestsInNamespace(join(import.meta.dirname, 'routers-frr-kernel.ts')))

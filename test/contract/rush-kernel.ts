@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who comes without end, on Linux; tcp.test.ts runs this file in a network namespace that has these addresses. */
+/**
+ * Tests the per-source rate limit on incoming connections on Linux. tcp.test.ts runs this file in a network namespace
+ * that has the addresses below.
+ */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
@@ -8,32 +11,38 @@ import { openTcp } from '../../src/os/bgp-tcp.ts'
 import { holdBackRushes } from '../../src/os/rush.ts'
 import { sleep } from '../lab/wire-namespace.ts'
 
-/** So many from one source in a second are too many. */
+/** Number of connections per second from one source that triggers the rate limit. */
 const CONNECTIONS = 128
 const FAMILIES = [
-  // The addresses of one /64 are one source.
+  // All addresses of an IPv6 /64 are treated as one source.
   { family: 'IPv4', host: '127.0.0.1', rushing: ['127.0.0.2'], other: '127.0.0.3' },
   { family: 'IPv6', host: 'fd00::1', rushing: ['fd00:1::1', 'fd00:1::2'], other: 'fd00:2::1' },
 ]
 
-/** Connects as often as is too much in a second, again where the machine needed longer for it, until it makes a difference. */
+/**
+ * Repeats the connection flood until it is throttled. On a slow machine, one flood may be spread over too much time to
+ * hit the limit.
+ */
 async function untilSlowed(rush: () => Promise<number>): Promise<void> {
-  assert.equal(await rush(), CONNECTIONS, 'all of the first')
+  assert.equal(await rush(), CONNECTIONS, 'the first flood is accepted in full')
   for (let tries = 0; tries < 5; tries++) {
     const count = await rush()
     if (count === CONNECTIONS) continue
-    assert.ok(count > CONNECTIONS / 8 && count < CONNECTIONS / 2, `${count} got through: it should be one in four`)
+    assert.ok(
+      count > CONNECTIONS / 8 && count < CONNECTIONS / 2,
+      `${count} connections were accepted; expected about one in four`,
+    )
     return
   }
-  assert.fail('all get through')
+  assert.fail('no flood was throttled')
 }
 
 for (const { family, host, rushing, other } of FAMILIES) {
-  test(`${family}: of too many connections a quarter gets in; who is in stays; who comes from elsewhere, or over no router, gets in`, async (t) => {
+  test(`accept rate limit (${family}) admits a quarter of a flood, and spares open connections, other sources and on-link clients`, async (t) => {
     const accepted: Socket[] = []
     const server = createServer((socket) => accepted.push(socket.on('error', () => {})))
     holdBackRushes(server)
-    // For both families, as servers without an address are; with room for all to wait.
+    // Listen on both IP families, like a server without a bind address, with a backlog that holds every connection.
     await once(server.listen({ port: 0, host: '::', backlog: 4 * CONNECTIONS }), 'listening')
     const address = server.address()
     const port = typeof address === 'object' ? (address?.port ?? 0) : 0
@@ -50,7 +59,7 @@ for (const { family, host, rushing, other } of FAMILIES) {
     const rush = async (): Promise<number> => {
       const before = accepted.length
       for (let index = 0; index < CONNECTIONS; index++) dial(rushing[index % rushing.length] ?? '')
-      // Who was not let in tries again after a second.
+      // Stop counting before dropped SYNs are retransmitted after one second.
       const all = before + CONNECTIONS
       for (const endMs = performance.now() + 800; accepted.length < all && performance.now() < endMs; ) await sleep(10)
       return accepted.length - before

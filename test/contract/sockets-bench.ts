@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the tests of src/lib/sockets.ts are given, and what they tell of it: two addresses of each family, near and far. */
+/** Fixture and helpers for the socket contract tests: a near and a far host, each with one address per IP family. */
 import assert from 'node:assert/strict'
 import type { ByteStream, Datagrams, Network, NetworkFault, SocketAddress } from '../../src/lib/sockets.ts'
 
@@ -12,19 +12,19 @@ export const ABSENT = '192.0.2.77'
 export type Bench = Readonly<{
   near: Network
   far: Network
-  /** Nothing passes between NEAR and FAR any more, or does again. */
+  /** Blocks or restores all traffic between the two IPv4 addresses. */
   setCut(cut: boolean): Promise<void>
-  /** Time passes until the promise settles. */
+  /** Advances time until the promise settles. */
   settled<Value>(promise: Promise<Value>): Promise<Value>
-  /** Time passes until it holds; fails with `what` otherwise. */
+  /** Advances time until the condition holds. Fails with `description` on timeout. */
   until(condition: () => boolean, what: string): Promise<void>
-  /** Long enough for whatever was sent to arrive. */
+  /** Advances time far enough for everything that was sent to arrive. */
   pass(): Promise<void>
 }>
 
 type Heard = { text: string; from: SocketAddress }
 
-/** Notes all that a stream's listener is told. */
+/** Records the data, end and close events of a byte stream. */
 export class Listening {
   readonly stream: ByteStream
   bytes = 0
@@ -54,9 +54,9 @@ export class Listening {
 }
 
 export const bytesOf = (text: string) => Buffer.from(text, 'latin1')
-export const noFault = (fault: Error) => assert.fail(`no fault was to come: ${fault.message}`)
+export const noFault = (fault: Error) => assert.fail(`unexpected error: ${fault.message}`)
 
-/** Rejects with this code, and with a sentence. */
+/** Asserts that the promise rejects with the given network error code and a well-formed message. */
 export async function fails(bench: Bench, promise: Promise<unknown>, code: NetworkFault['code']): Promise<void> {
   await assert.rejects(bench.settled(promise), (thrown: { name: string; kind: { code: string }; message: string }) => {
     assert.equal(thrown.name, 'Fault')
@@ -66,6 +66,7 @@ export async function fails(bench: Bench, promise: Promise<unknown>, code: Netwo
   })
 }
 
+/** Binds a UDP socket that records every datagram it receives. */
 export async function bind(network: Network, address: string, port = 0): Promise<Datagrams & { heard: Heard[] }> {
   const heard: Heard[] = []
   const onReceived = (bytes: Uint8Array, from: SocketAddress) =>
@@ -75,7 +76,7 @@ export async function bind(network: Network, address: string, port = 0): Promise
   return { heard, local, send: (to, bytes) => socket.send(to, bytes), close: () => socket.close() }
 }
 
-/** Sends back what comes first, and ends. */
+/** Echoes the first chunk of data and ends the stream. */
 export function echo(stream: ByteStream): void {
   const end = new Listening(stream)
   end.onBytes = (bytes) => {
@@ -86,6 +87,7 @@ export function echo(stream: ByteStream): void {
 
 type Pair = Readonly<{ near: ByteStream; far: ByteStream; server: { close(): void; local: SocketAddress } }>
 
+/** Opens a TCP connection from the near to the far host, and returns both ends and the listener. */
 export async function connected(bench: Bench, [near, far] = [NEAR, FAR]): Promise<Pair> {
   const accepted = Promise.withResolvers<ByteStream>()
   const local = { address: far ?? FAR, port: 0 }

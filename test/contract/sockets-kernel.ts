@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The contract on Linux; sockets.test.ts runs this file in a network namespace of its own. */
+/** Runs the socket contract tests on Linux. sockets.test.ts runs this file in a dedicated network namespace. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -8,7 +8,7 @@ import { ip } from '../lab/wire-namespace.ts'
 import { FAR, FAR6, NEAR6 } from './sockets-bench.ts'
 import { socketsContract } from './sockets-suite.ts'
 
-/** Loopback delivers within the call that sends; this is for what Node does afterwards. */
+/** Loopback delivers a packet within the send call. This delay covers Node's processing afterwards. */
 const PASS_MS = 20
 const LIMIT_MS = 20_000
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What src/lib/sockets.ts promises of connections. */
+/** Contract tests for TCP streams in the `Network` interface. */
 import assert from 'node:assert/strict'
 import type { ByteStream } from '../../src/lib/sockets.ts'
 import {
@@ -22,7 +22,7 @@ export function connections(on: On): void {
     [NEAR, FAR],
     [NEAR6, FAR6],
   ] as const) {
-    on(`bytes go both ways to ${far}, and both sides know each other`, async (bench) => {
+    on(`a TCP stream to ${far} carries data both ways and exposes the remote addresses`, async (bench) => {
       const pair = await connected(bench, [near, far])
       assert.deepEqual(pair.near.remote, pair.server.local)
       assert.equal(pair.far.remote.address.includes(':'), near.includes(':'))
@@ -40,7 +40,7 @@ export function connections(on: On): void {
     })
   }
 
-  on('nobody listens: refused; a listener that closes accepts no more, and what it accepted stays', async (bench) => {
+  on('a closed listener refuses new connections and leaves accepted ones open', async (bench) => {
     const { near, far, server } = await listeningPair(bench)
     server.close()
     await bench.pass()
@@ -51,7 +51,7 @@ export function connections(on: On): void {
     await bench.until(() => far.closed, 'it is closed')
   })
 
-  on('no answer: timeout, and the connection does not come later', async (bench) => {
+  on('an unanswered connect times out and does not complete later', async (bench) => {
     const accepted: ByteStream[] = []
     const local = { address: FAR, port: 0 }
     const onReceived = (stream: ByteStream) => void accepted.push(stream)
@@ -64,7 +64,7 @@ export function connections(on: On): void {
     server.close()
   })
 
-  on('a hundred connections at once, each with its own bytes', async (bench) => {
+  on('100 concurrent TCP streams each carry their own data', async (bench) => {
     const local = { address: FAR, port: 0 }
     const server = await bench.far.listenStreams({ local, onReceived: echo, onFault: noFault })
     const dial = () => bench.near.connectStream(server.local, { timeoutMs: 5000 })
@@ -74,19 +74,19 @@ export function connections(on: On): void {
       stream.end()
       return new Listening(stream)
     })
-    await bench.until(() => ends.every(({ closed }) => closed), 'all are over')
+    await bench.until(() => ends.every(({ closed }) => closed), 'all streams are closed')
     ends.forEach(({ text, fault }, i) => assert.deepEqual([text, fault], [`number ${i}`, null]))
     server.close()
   })
 }
 
 export function endings(on: On): void {
-  on('one side ends, the other goes on; when both have, it is over in peace', async (bench) => {
+  on('a half-closed stream keeps receiving, and closes without an error once both sides end', async (bench) => {
     const { near, far, server } = await listeningPair(bench)
     near.stream.write(bytesOf('last words'))
     near.stream.end()
     near.stream.end()
-    await bench.until(() => far.log.includes('end'), 'far hears the end')
+    await bench.until(() => far.log.includes('end'), 'the far side receives the end')
     assert.equal(near.stream.write(bytesOf('after the end')), false)
     await bench.pass()
     assert.deepEqual([far.log, far.text, near.log], [['data', 'end'], 'last words', []])
@@ -99,25 +99,25 @@ export function endings(on: On): void {
     server.close()
   })
 
-  on('what arrives before anybody listens waits, the end included', async (bench) => {
+  on('data and the end of a stream are buffered until a listener is attached', async (bench) => {
     const { near, far, server } = await connected(bench)
     near.write(bytesOf('early'))
     near.end()
     await bench.pass()
     const [listening, other] = [new Listening(far), new Listening(near)]
-    assert.deepEqual(listening.log, [], 'nothing is told while listen runs')
-    await bench.until(() => listening.log.includes('end'), 'it is heard')
+    assert.deepEqual(listening.log, [], 'listen() does not call the listener synchronously')
+    await bench.until(() => listening.log.includes('end'), 'the end is delivered')
     assert.deepEqual([listening.text, listening.log], ['early', ['data', 'end']])
     far.end()
     await bench.until(() => listening.closed && other.closed, 'both are closed')
     server.close()
   })
 
-  on('destroyed: our side hears that it is over, the other one that it was broken', async (bench) => {
+  on('destroy() closes the local side cleanly and gives the peer a connection error', async (bench) => {
     const { near, far, server } = await listeningPair(bench)
     near.stream.destroy()
     near.stream.destroy()
-    assert.deepEqual(near.log, [], 'not before destroy returns')
+    assert.deepEqual(near.log, [], 'onClose is not called before destroy() returns')
     assert.equal(near.stream.write(bytesOf('nobody there')), false)
     near.stream.end()
     await bench.until(() => near.closed && far.closed, 'both are closed')
@@ -127,7 +127,7 @@ export function endings(on: On): void {
     server.close()
   })
 
-  on('destroyed with the other side not listening yet: it hears so when it does', async (bench) => {
+  on('a reset is delivered to a peer that attaches its listener later', async (bench) => {
     const { near, far, server } = await connected(bench)
     near.destroy()
     await bench.pass()
@@ -137,7 +137,7 @@ export function endings(on: On): void {
     server.close()
   })
 
-  on('destroyed from within onData: no more data', async (bench) => {
+  on('destroy() inside onData stops further data', async (bench) => {
     const { near, far, server } = await listeningPair(bench)
     far.onBytes = () => far.stream.destroy()
     for (let i = 0; i < 100; i++) near.stream.write(Buffer.alloc(10_000, 'z'))
@@ -148,7 +148,7 @@ export function endings(on: On): void {
     server.close()
   })
 
-  on('destroyed from within onData, with more that came before anybody listened: no more data', async (bench) => {
+  on('destroy() inside onData also discards data that was buffered before listen()', async (bench) => {
     const { near, far, server } = await connected(bench)
     for (let i = 0; i < 5; i++) {
       near.write(Buffer.alloc(100, `${i}`))
@@ -171,7 +171,7 @@ export function endings(on: On): void {
     server.close()
   })
 
-  on('destroyed after the end: whatever is left, both sides hear that it is over', async (bench) => {
+  on('destroy() after end() closes both sides however much data is pending', async (bench) => {
     for (const size of [0, 10, 8_000_000]) {
       const { near, far, server } = await listeningPair(bench)
       near.stream.write(Buffer.alloc(size))
@@ -180,7 +180,7 @@ export function endings(on: On): void {
       await bench.until(() => near.closed, 'near is closed')
       assert.equal(near.fault, null)
       far.stream.write(bytesOf('anybody there?'))
-      await bench.until(() => far.closed || far.log.includes('end'), 'far hears of it')
+      await bench.until(() => far.closed || far.log.includes('end'), 'the far side sees the stream end')
       far.stream.destroy()
       await bench.until(() => far.closed, 'far is closed')
       server.close()
@@ -189,7 +189,7 @@ export function endings(on: On): void {
 }
 
 export function pressure(on: On): void {
-  on('who writes more than is read is told so, and nothing of it is lost', async (bench) => {
+  on('write() signals backpressure when the peer does not read, and loses no data', async (bench) => {
     const { near, far, server } = await connected(bench)
     const listening = new Listening(near)
     const chunk = Buffer.alloc(100_000, 'c')
@@ -199,11 +199,11 @@ export function pressure(on: On): void {
       written += chunk.length
       if (written % 5_000_000 === 0) await bench.pass()
     }
-    assert.ok(near.bufferedBytes >= 1_000_000, 'the other side takes bytes without bound')
+    assert.ok(near.bufferedBytes >= 1_000_000, 'the stream accepts data without limit')
     assert.equal(near.write(chunk), false)
     near.end()
     const other = new Listening(far)
-    await bench.until(() => other.log.includes('end'), 'all is heard')
+    await bench.until(() => other.log.includes('end'), 'all data is received')
     assert.equal(other.bytes, written + chunk.length)
     assert.equal(near.bufferedBytes, 0)
     far.end()
@@ -212,7 +212,7 @@ export function pressure(on: On): void {
     server.close()
   })
 
-  on('little is taken at once', async (bench) => {
+  on('write() accepts a small chunk without backpressure', async (bench) => {
     const { near, far, server } = await listeningPair(bench)
     assert.equal(near.stream.write(bytesOf('little')), true)
     await bench.until(() => far.bytes === 6, 'it arrives')
@@ -223,7 +223,7 @@ export function pressure(on: On): void {
     server.close()
   })
 
-  on('bytes that meet a cut arrive once it has healed, in order', async (bench) => {
+  on('data written during a network partition arrives in order once it heals', async (bench) => {
     const { near, far, server } = await listeningPair(bench)
     near.stream.write(bytesOf('one '))
     await bench.until(() => far.bytes === 4, 'the first arrives')

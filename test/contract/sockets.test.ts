@@ -18,7 +18,7 @@ socketsContract('simulated', async () => {
     settled: async (promise) => {
       let isSettled = false
       const outcome = Promise.allSettled([promise]).then(() => (isSettled = true))
-      assert.ok(await clock.runUntil(() => isSettled, 60_000), 'it never settles')
+      assert.ok(await clock.runUntil(() => isSettled, 60_000), 'the promise never settled')
       await outcome
       return promise
     },
@@ -27,5 +27,5 @@ socketsContract('simulated', async () => {
   }
 })
 
-test('the kernel keeps the same contract (sockets-kernel.ts, in a network namespace)', () =>
+test('kernel UDP and TCP sockets pass the socket contract tests in a network namespace', () =>
   runTestsInNamespace(join(import.meta.dirname, 'sockets-kernel.ts')))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Anyone who reaches a port can cause computation. The rest of the process, and the answers for others, must go on. */
+/**
+ * Any unauthenticated client that can reach a port can cause work. These tests check that a flood does not starve the
+ * event loop or other clients.
+ */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { Agent, request } from 'node:https'
@@ -19,7 +22,7 @@ import { openly } from '../../src/programs/listeners/reading.ts'
 import { NAMESPACE, pool } from '../model/objects.ts'
 import { beginFlood } from '../sim/flood.ts'
 
-/** A kubelet waits 1 s for an answer, and the Lease is renewed every second. */
+/** A kubelet probe times out after 1 s, and the Lease is renewed every second. */
 const LATEST_MS = 1000
 const ATTACK_MS = 4000
 const PATH = '/secret'
@@ -43,7 +46,7 @@ const server = new AdmissionServer({
 const port = await server.listen()
 after(() => server.close())
 
-/** Measures processor time, so that the load of the machine does not matter. */
+/** Returns the CPU time of this process in milliseconds. Unlike wall time, it does not depend on the machine's load. */
 function workedMs(): number {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1000
@@ -54,14 +57,14 @@ function reviewOf(addresses: readonly string[]): string {
   return JSON.stringify({ apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', request: review })
 }
 
-/** [what is sent, an address of a pool, number of addresses] */
+/** Each entry is a description, one pool address entry, and how often the entry is repeated. */
 const ATTACKS: readonly (readonly [string, string, number])[] = [
-  ['addresses that are none', '', 700_000],
-  ['addresses that overlap', '10.0.0.0-10.0.0.9', 100_000],
-  ['as many addresses as a pool may have', '::1-ffff:ffff:ffff:ffff:ffff:ffff:ffff:fffe', 10_000],
+  ['invalid addresses', '', 700_000],
+  ['overlapping addresses', '10.0.0.0-10.0.0.9', 100_000],
+  ['the maximum number of pool addresses', '::1-ffff:ffff:ffff:ffff:ffff:ffff:ffff:fffe', 10_000],
 ]
 for (const [what, address, times] of ATTACKS) {
-  test(`eight connections send ${what}: nothing waits for longer than ${LATEST_MS} ms`, async (context) => {
+  test(`admission webhook responds within ${LATEST_MS} ms while eight connections send pools with ${what}`, async (context) => {
     const [start = '', end = ''] = reviewOf(['|']).split('"|"')
     const body = { start: `${start}""`, repeated: `,${JSON.stringify(address)}`, times, end }
     const flood = { secure: true, port, path: PATH, localAddress: '127.0.0.2', connections: 8, body }
@@ -87,7 +90,7 @@ for (const [path, place] of [
   ['/metrics', reading],
   ['/healthz', health],
 ] as const) {
-  test(`16 connections ask for ${path} without end: the kubelet and Prometheus get their answers`, async (context) => {
+  test(`health and metrics endpoints keep responding while 16 connections flood ${path}`, async (context) => {
     const flood = { secure: false, port: place.port, path, localAddress: '127.0.0.2', connections: 16, body: null }
     const latestMs = await latestDuring(flood, async () => {
       assert.equal((await fetch(`http://127.0.0.1:${health.port}/healthz`)).status, 200)
@@ -98,7 +101,7 @@ for (const [path, place] of [
   })
 }
 
-/** The longest time, in processor time, that others waited for the event loop or for an answer during the flood. */
+/** Returns the longest event loop stall or request latency during the flood, in milliseconds of CPU time. */
 async function latestDuring(flood: Parameters<typeof beginFlood>[0], askOnce: () => Promise<void>): Promise<number> {
   const endFlood = await beginFlood(flood)
   let last = workedMs()
@@ -122,7 +125,7 @@ async function latestDuring(flood: Parameters<typeof beginFlood>[0], askOnce: ()
   return latestMs
 }
 
-/** An API server keeps its connections. */
+/** The API server uses keep-alive connections too. */
 const agent = new Agent({ keepAlive: true })
 after(() => agent.destroy())
 

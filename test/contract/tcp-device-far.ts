@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A router in a network of its own, for tcp-device-kernel.ts: tells its name to who dials it, and dials back when told to. */
+/**
+ * Stand-in router for tcp-device-kernel.ts, in a separate network namespace. It sends its name on every connection, and
+ * connects back to each port that it reads from stdin.
+ */
 import { createInterface } from 'node:readline'
 import { openPeerSockets } from '../../src/os/peer-sockets.ts'
 

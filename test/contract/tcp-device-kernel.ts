@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Two networks with the same addresses, told apart by the device alone, as with VRFs, which the kernels that these tests run
- * on do not have: to a socket, the device of a VRF is a device. tcp.test.ts runs this file in a network namespace of its own.
+ * Tests binding to a device with two networks that use the same addresses, as with VRFs. The test kernels lack VRF
+ * support, but a socket treats a VRF device like any other device. tcp.test.ts runs this file in a dedicated network
+ * namespace.
  */
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
@@ -45,16 +46,16 @@ after(async () => {
 })
 
 for (const device of NAMES) {
-  test(`dialled by the device ${device}, the peer is the one there`, async () => {
+  test(`dial() bound to device ${device} reaches the peer on that device`, async () => {
     const stream = await sockets.dial({ to: { address: PEER, port: BGP }, from: OWN, device, timeoutMs: LONG_MS })
     const heard = new Listening(stream)
-    await until(() => heard.text.length > 0, 'its name', LONG_MS)
+    await until(() => heard.text.length > 0, "the peer's name", LONG_MS)
     assert.equal(heard.text, device)
     stream.destroy()
   })
 }
 
-test('two listeners at one place, each for its device: each hears the peer there', async () => {
+test('two listeners on the same address and port each accept only the peer on their device', async () => {
   const heard: [string, Listening][] = []
   const listeners: PeerListener[] = []
   for (const device of NAMES) {

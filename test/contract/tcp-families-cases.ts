@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Passwords and hop limits, with each family at sockets of one and of both. */
+/**
+ * Tests TCP MD5 signatures (RFC 2385) and GTSM (RFC 5082) for each IP family, on single-stack and dual-stack sockets.
+ */
 import assert from 'node:assert/strict'
 import { Socket } from 'node:net'
 import { test } from 'node:test'
@@ -8,30 +10,33 @@ import { openDescriptor, setHops } from '../../src/os/tcp-options.ts'
 import { until } from '../lab/wire-namespace.ts'
 import { closeHouse, isDropped, isReset, LONG_MS, openHouse, SECRET, talks } from './tcp-scene.ts'
 
-/** Where it listens, where it is dialled, and from where. */
+/**
+ * Each entry is a name, the listen address, the dialed address, the source address, a prefix that contains the source,
+ * and an address outside that prefix.
+ */
 const FAMILIES = [
   ['IPv4', '127.0.0.1', '127.0.0.1', '127.0.0.9', '127.0.0.0/16', '127.9.0.1'],
   ['IPv6', 'fd00::1', 'fd00::1', 'fd00::2', 'fd00::/64', 'fd00:1::1'],
-  ['IPv4 at a socket of IPv6', '::', '127.0.0.1', '127.0.0.9', '127.0.0.0/16', '127.9.0.1'],
-  ['IPv6 at a socket of both', '::', 'fd00::1', 'fd00::2', 'fd00::/64', 'fd00:1::1'],
+  ['IPv4 on a dual-stack socket', '::', '127.0.0.1', '127.0.0.9', '127.0.0.0/16', '127.9.0.1'],
+  ['IPv6 on a dual-stack socket', '::', 'fd00::1', 'fd00::2', 'fd00::/64', 'fd00:1::1'],
 ] as const
 
 const KEYS: readonly (readonly [string, string | undefined, string | undefined, 'talks' | 'dropped'])[] = [
-  ['both have the password', SECRET, SECRET, 'talks'],
-  ['neither has one', undefined, undefined, 'talks'],
-  ['who listens has one', SECRET, undefined, 'dropped'],
-  ['who dials has one', undefined, SECRET, 'dropped'],
-  ['they differ', SECRET, `${SECRET}!`, 'dropped'],
-  ['of 80 bytes', 'ü'.repeat(40), 'ü'.repeat(40), 'talks'],
+  ['matching passwords', SECRET, SECRET, 'talks'],
+  ['no password on either side', undefined, undefined, 'talks'],
+  ['a password only on the listener', SECRET, undefined, 'dropped'],
+  ['a password only on the dialer', undefined, SECRET, 'dropped'],
+  ['different passwords', SECRET, `${SECRET}!`, 'dropped'],
+  ['matching 80-byte passwords', 'ü'.repeat(40), 'ü'.repeat(40), 'talks'],
 ]
 const withKey = (md5: string | undefined) => (md5 === undefined ? {} : { md5 })
 
-/** Keys for addresses and prefixes: who is refused, who is let in, and what a change does. */
+/** Registers the TCP MD5 tests: keys for addresses and prefixes, and key changes on a running listener. */
 export function passwords(): void {
   for (const [family, at, address, from, prefix, elsewhere] of FAMILIES) {
     for (const [name, theirs, ours, outcome] of KEYS) {
       for (const peer of [from, prefix]) {
-        test(`${family}, ${peer}: ${name}: ${outcome}`, async () => {
+        test(`TCP MD5 (${family}, peer ${peer}) with ${name} has the outcome "${outcome}"`, async () => {
           const house = await openHouse({ peers: new Map([[peer, withKey(theirs)]]) }, at)
           const calling = { address, from, ...withKey(ours) }
           if (outcome === 'talks') await talks(house, calling)
@@ -41,7 +46,7 @@ export function passwords(): void {
       }
     }
 
-    test(`${family}: the narrowest prefix has the key; others need none; strangers are reset`, async () => {
+    test(`TCP MD5 (${family}) uses the key of the longest matching prefix, allows keyless peers, and resets unknown peers`, async () => {
       const peers = new Map([
         [prefix, { md5: 'wide' }],
         [from, { md5: 'narrow' }],
@@ -50,7 +55,7 @@ export function passwords(): void {
       const house = await openHouse({ peers }, at)
       await talks(house, { address, from, md5: 'narrow' })
       await isDropped(house, { address, from, md5: 'wide' })
-      const neighbor = address // of the prefix, too
+      const neighbor = address // This address is in the prefix too.
       await talks(house, { address, from: neighbor, md5: 'wide' })
       await isDropped(house, { address, from: neighbor, md5: 'narrow' })
       await isDropped(house, { address, from: neighbor })
@@ -59,7 +64,7 @@ export function passwords(): void {
       closeHouse(house)
     })
 
-    test(`${family}: keys change while it listens, and connections stay`, async () => {
+    test(`TCP MD5 (${family}) applies key changes to a running listener and keeps established connections`, async () => {
       const house = await openHouse({ peers: new Map([[from, { md5: 'old' }]]) }, at)
       const earlier = await talks(house, { address, from, md5: 'old' })
       house.listener.setPeers(new Map([[from, { md5: 'new' }]]))
@@ -74,14 +79,15 @@ export function passwords(): void {
       house.listener.setPeers(new Map())
       await isReset(house, { address, from })
       earlier.near.stream.write(Buffer.from(' again'))
-      await until(() => earlier.far.text === 'ping again', 'the first connection to go on', LONG_MS)
+      await until(() => earlier.far.text === 'ping again', 'the first connection to keep working', LONG_MS)
       closeHouse(house)
     })
 
-    test(`${family}: who came in just before there was a password is not taken in`, async () => {
+    test(`TCP MD5 (${family}) resets an unsigned connection that was queued just before a password was set`, async () => {
       const house = await openHouse({ peers: new Map([[from, {}]]) }, at)
       await isReset(house, { address, from }, async () => {
-        // Node dials on the next tick, and the kernel shakes hands within the call; we hear of it a phase of the loop later.
+        // Node connects on the next tick and the kernel completes the handshake within that call. The listener accepts
+        // in a later event loop phase.
         await new Promise<void>((resolve) => {
           process.nextTick(() => process.nextTick(resolve))
         })
@@ -93,10 +99,10 @@ export function passwords(): void {
   }
 }
 
-/** Low hop limits are dropped, for all peers or for one. */
+/** Registers the GTSM tests: packets with a low TTL are dropped, for the whole listener or for one peer. */
 export function hopLimits(): void {
   for (const [family, at, address, from, , elsewhere] of FAMILIES) {
-    test(`${family}: GTSM of the listener, of one peer, and of who dials`, async () => {
+    test(`GTSM (${family}) enforces the minimum TTL per listener, per peer and on outgoing connections`, async () => {
       const all = await openHouse({ peers: new Map([[from, {}]]), minTtl: 255 }, at)
       await isDropped(all, { address, from, ttl: 254 })
       await talks(all, { address, from })
@@ -116,14 +122,14 @@ export function hopLimits(): void {
       closeHouse(far)
     })
 
-    test(`${family}: GTSM holds for what comes later, too`, async () => {
+    test(`GTSM (${family}) also drops low-TTL segments on an established connection`, async () => {
       const house = await openHouse({ peers: new Map([[address, { minTtl: 255 }]]) }, at)
       const fd = openDescriptor(address.includes(':') ? 'ipv6' : 'ipv4', 'test')
       setHops(fd, { ttl: 255, minTtl: 0 })
       const options = { fd, manualStart: true }
       const socket = new Socket(options)
       socket.connect({ host: address, port: house.listener.local.port })
-      await until(() => house.visitors.length === 1, 'the visitor', LONG_MS)
+      await until(() => house.visitors.length === 1, 'the connection to be accepted', LONG_MS)
       let heard = ''
       house.visitors[0]?.listen({
         onData: (bytes) => (heard += Buffer.from(bytes)),
@@ -135,7 +141,7 @@ export function hopLimits(): void {
       await sleep(100)
       assert.equal(heard, '')
       setHops(fd, { ttl: 255, minTtl: 0 })
-      await until(() => heard === 'from afar', 'what is sent again', LONG_MS)
+      await until(() => heard === 'from afar', 'the retransmission', LONG_MS)
       socket.destroy()
       closeHouse(house)
     })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** TCP for BGP on Linux; tcp.test.ts runs this file in a network namespace of its own. */
+/** Tests the TCP transport for BGP on Linux. tcp.test.ts runs this file in a dedicated network namespace. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
@@ -39,7 +39,7 @@ await until(() => linkLocal('near') !== '' && linkLocal('far') !== '', 'link-loc
 passwords()
 hopLimits()
 
-test('TTL 255 and the precedence of routing protocols are on the wire unless told otherwise', async () => {
+test('BGP TCP sockets send with TTL 255 and DSCP CS6 by default', async () => {
   const house = await openHouse({ peers: new Map([['127.0.0.0/8', {}]]) }, '127.0.0.1')
   const rules = `table ip seen { chain in { type filter hook input priority 0
     tcp dport ${house.listener.local.port} ip ttl 255 ip dscp cs6 counter
@@ -57,7 +57,7 @@ test('TTL 255 and the precedence of routing protocols are on the wire unless tol
   closeHouse(house)
 })
 
-test('our own address is the one asked for, or the one of the route', async () => {
+test("BGP TCP sockets use the requested source address, or else the route's", async () => {
   const house = await openHouse({ peers: new Map([['127.0.0.0/8', {}]]) }, '::')
   const chosen = await call(house, { address: '127.0.0.1', from: '127.3.2.1' })
   assert.equal(chosen.local.address, '127.3.2.1')
@@ -73,7 +73,7 @@ test('our own address is the one asked for, or the one of the route', async () =
   closeHouse(house)
 })
 
-test('a connection says when its data gets no answer, and when it does again', async () => {
+test('a BGP TCP stream reports unacknowledged data while it retransmits, and recovers after an ACK', async () => {
   const house = await openHouse({ peers: new Map([['127.0.0.0/8', {}]]) }, '127.0.0.1')
   const stream = await call(house, { address: '127.0.0.1' })
   assert.equal(stream.isUnanswered(), false)
@@ -84,7 +84,7 @@ test('a connection says when its data gets no answer, and when it does again', a
   stream.write(Buffer.from('ping'))
   await until(() => stream.isUnanswered(), 'a retransmission', LONG_MS)
   execFileSync('nft', ['delete', 'table', 'ip', 'cut'])
-  await until(() => !stream.isUnanswered(), 'the answer', LONG_MS)
+  await until(() => !stream.isUnanswered(), 'the acknowledgement', LONG_MS)
   stream.destroy()
   closeHouse(house)
 })
@@ -93,90 +93,85 @@ const here = { address: '127.0.0.1', port: 9 }
 const here6 = { address: 'fd00::1', port: 9 }
 const FAULTS: readonly (readonly [string, Parameters<typeof openTcp>[0], string, RegExp])[] = [
   [
-    'nobody listens',
+    'a closed port',
     { to: here, timeoutMs: LONG_MS },
     'refused',
     /^cannot connect to 127\.0\.0\.1 port 9: nobody listens there$/,
   ],
   [
-    'no such source',
+    'a non-local IPv4 source address',
     { to: here, from: '192.0.2.77', timeoutMs: LONG_MS },
     'noAddress',
     /from 192\.0\.2\.77: this machine has no such address$/,
   ],
   [
-    'no such source, IPv6',
+    'a non-local IPv6 source address',
     { to: here6, from: 'fd00::77', timeoutMs: LONG_MS },
     'noAddress',
     /from fd00::77: this machine has no such address$/,
   ],
   [
-    'a source of the other family',
+    'a source address of the other IP family',
     { to: here, from: 'fd00::1', timeoutMs: LONG_MS },
     'noAddress',
     /one is IPv4, the other IPv6$/,
   ],
   [
-    'a link-local source of no link',
+    'a link-local source without an interface',
     { to: here6, from: 'fe80::1', timeoutMs: LONG_MS },
     'noAddress',
     /fe80::1 needs its interface, as in fe80::1%eth0$/,
   ],
   [
-    'a link-local source of no such link',
+    'a link-local source on a missing interface',
     { to: here6, from: 'fe80::1%absent', timeoutMs: LONG_MS },
     'noLink',
     /there is no such interface$/,
   ],
   [
-    'no such device',
+    'a missing device',
     { to: here, device: 'absent', timeoutMs: LONG_MS },
     'noLink',
     /for the interface absent: there is no such interface$/,
   ],
+  ['an overlong device name', { to: here, device: 'x'.repeat(99), timeoutMs: LONG_MS }, 'noLink', /no such interface$/],
   [
-    'no device can have that name',
-    { to: here, device: 'x'.repeat(99), timeoutMs: LONG_MS },
-    'noLink',
-    /no such interface$/,
-  ],
-  [
-    'a name and no address',
+    'a host name instead of an address',
     { to: { address: 'router', port: 9 }, timeoutMs: LONG_MS },
     'noAddress',
     /^'router' is no IP address$/,
   ],
   [
-    'a password too long',
+    'an overlong password',
     { to: here, md5: 'x'.repeat(81), timeoutMs: LONG_MS },
     'badPassword',
     /has 81 bytes, and TCP MD5 takes 80 at most$/,
   ],
   ['an empty password', { to: here, md5: '', timeoutMs: LONG_MS }, 'badPassword', /it is empty$/],
   [
-    'a link-local peer of no link',
+    'a link-local peer without an interface',
     { to: { address: 'fe80::1', port: 9 }, timeoutMs: LONG_MS },
     'noAddress',
     /fe80::1 port 9: it needs its interface, as in fe80::1%eth0$/,
   ],
   [
-    'no route',
+    'a destination without a route',
     { to: { address: '192.0.2.1', port: 9 }, timeoutMs: LONG_MS },
     'unreachable',
     /there is no route to it$/,
   ],
   [
-    'a password, and nobody listens',
+    'a closed port with a password',
     { to: here, md5: 'x', timeoutMs: 100 },
     'timeout',
     /within 100 ms; the cause may be a firewall, or another password; open the port, and compare the passwords$/,
   ],
 ]
 for (const [name, dial, code, message] of FAULTS) {
-  test(`dialling, ${name}: ${code}`, () => failsWith(openTcp(dial), code, message))
+  test(`openTcp fails with ${code} for ${name}`, () => failsWith(openTcp(dial), code, message))
 }
 
-test('no answer: timeout, and nothing comes of it later', async () => {
+test('openTcp times out when SYNs are dropped, and the connection does not complete later', async () => {
   const house = await openHouse({ peers: new Map([['127.0.0.0/8', {}]]) }, '127.0.0.1')
   execFileSync('nft', ['-f', '-'], {
     input: 'table ip cut { chain in { type filter hook input priority 0\n tcp flags syn drop\n }\n }',
@@ -188,7 +183,7 @@ test('no answer: timeout, and nothing comes of it later', async () => {
   closeHouse(house)
 })
 
-test('link-local peers: by the interface in the address, or by the device; the other interface is another world', async () => {
+test('link-local BGP peers are scoped by zone or device, and keys do not apply across interfaces', async () => {
   const [near, far] = [linkLocal('near'), linkLocal('far')]
   const peers = new Map([[`${near}%far`, { md5: SECRET }]])
   const house = await openHouse({ peers }, '::')
@@ -201,7 +196,7 @@ test('link-local peers: by the interface in the address, or by the device; the o
   closeHouse(house)
 })
 
-test('bound to a device: what comes by another one is not heard, and nothing is dialled by another one', async () => {
+test('a BGP TCP socket that is bound to a device neither accepts nor connects through another one', async () => {
   const [near, far] = [linkLocal('near'), linkLocal('far')]
   const peers = new Map([
     ['fe80::/10', { md5: SECRET }],
@@ -219,7 +214,7 @@ test('bound to a device: what comes by another one is not heard, and nothing is 
   closeHouse(inside)
 })
 
-test('an address held by a device is found once the socket is bound to it', async () => {
+test('openTcp binds a link-local source address without a zone when a device is given', async () => {
   const house = await openHouse({ peers: new Map([['fe80::/10', {}]]) }, '::')
   const calling: Call = { address: linkLocal('far'), device: 'near', from: linkLocal('near') }
   await talks(house, calling)
@@ -229,7 +224,7 @@ test('an address held by a device is found once the socket is bound to it', asyn
 const listening = (address: string, port: number, more: Partial<Parameters<typeof listenTcp>[0]> = {}) =>
   listenTcp({ local: { address, port }, peers: new Map(), onStream: () => undefined, onFault: noFault, ...more })
 
-test('listening: what is wrong is said in a sentence', async () => {
+test('listenTcp explains address, device and password errors', async () => {
   const first = await listening('127.0.0.1', 0)
   const { port } = first.local
   await failsWith(
@@ -247,7 +242,7 @@ test('listening: what is wrong is said in a sentence', async () => {
   await failsWith(listening('127.0.0.1', 0, { peers }), 'badPassword', /81 bytes/)
 })
 
-test('more keys than the kernel has room for: said so, and who lacks its key is not let in without one', async () => {
+test('setPeers reports when TCP MD5 keys exhaust socket memory, and rejects peers whose key is not installed', async () => {
   const house = await openHouse({ peers: new Map([['127.0.0.9', { md5: 'first' }]]) }, '127.0.0.1')
   const many = Array.from({ length: 4000 }, (_, i) => [`10.0.${i >> 8}.${i & 255}`, { md5: 'x' }] as const)
   const last = ['127.0.0.8', { md5: 'last' }] as const
@@ -262,7 +257,7 @@ test('more keys than the kernel has room for: said so, and who lacks its key is 
   closeHouse(house)
 })
 
-test('a listener that was closed touches no descriptor that came after it', async () => {
+test('a closed TCP listener does not touch its file descriptor after it has been reused', async () => {
   const house = await openHouse({ peers: new Map([['127.0.0.1', {}]]) }, '127.0.0.1')
   house.listener.close()
   house.listener.close()
@@ -278,7 +273,7 @@ function openDescriptors(): number {
   return readdirSync('/proc/self/fd').length
 }
 
-/** How long what was closed takes until it is gone. */
+/** Waits until at most `count` file descriptors are open, because closing is asynchronous. */
 async function settledAt(count: number): Promise<void> {
   await until(
     () => openDescriptors() <= count,
@@ -287,7 +282,7 @@ async function settledAt(count: number): Promise<void> {
   )
 }
 
-test('200 failed connects and 60 refused listeners leave no descriptor open', async () => {
+test('200 failed connects and 60 failed listens leak no file descriptors', async () => {
   const house = await openHouse({ peers: new Map([['127.0.0.9', { md5: SECRET }]]) }, '127.0.0.1')
   const before = openDescriptors()
   const { local } = house.listener

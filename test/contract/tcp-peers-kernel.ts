@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The contract on Linux; tcp-peers.test.ts runs this file in a network namespace of its own. */
+/**
+ * Runs the BGP peer socket contract tests on Linux. tcp-peers.test.ts runs this file in a dedicated network namespace.
+ */
 import { openPeerSockets } from '../../src/os/peer-sockets.ts'
 import { ip, until } from '../lab/wire-namespace.ts'
 import { FAR6, NEAR6 } from './sockets-bench.ts'

@@ -20,7 +20,7 @@ peerSocketsContract('simulated', async () => {
     settled: async (promise) => {
       let isSettled = false
       const outcome = Promise.allSettled([promise]).then(() => (isSettled = true))
-      await until(() => isSettled, 'it to settle')
+      await until(() => isSettled, 'the promise to settle')
       await outcome
       return promise
     },
@@ -28,5 +28,5 @@ peerSocketsContract('simulated', async () => {
   }
 })
 
-test('the kernel keeps the same contract (tcp-peers-kernel.ts, in a network namespace)', () =>
+test('kernel TCP sockets pass the BGP peer socket contract tests in a network namespace', () =>
   runTestsInNamespace(join(import.meta.dirname, 'tcp-peers-kernel.ts')))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the tests of TCP for BGP have in common: a listener that notes who comes, and how dialling it ends. */
+/**
+ * Shared fixture for the BGP TCP tests: a listener that records its connections, and assertions on the outcome of
+ * dialing it.
+ */
 import assert from 'node:assert/strict'
 import { reasonOf } from '../../src/lib/fault.ts'
 import { openTcp, type TcpDial } from '../../src/os/bgp-tcp.ts'
@@ -10,14 +13,16 @@ import { Listening, noFault } from './sockets-bench.ts'
 
 export const SECRET = 'correct horse'
 
-/** For what has to arrive, on a machine that does other things, too. */
+/** Timeout for events that must happen, generous enough for a loaded machine. */
 export const LONG_MS = 10_000
-/** For what must not; the first SYN decides, so that no more of it makes it more certain. */
+/**
+ * Timeout for connections that must be dropped. The first SYN decides the outcome, so a longer wait adds no certainty.
+ */
 const SHORT_MS = 250
 
 export type House = Readonly<{ listener: TcpListener; visitors: TcpStream[]; faults: Error[] }>
 
-/** Listens on a free port. */
+/** Starts a listener on a free port that records accepted connections and errors. */
 export async function openHouse(
   listen: Omit<TcpListen, 'local' | 'onStream' | 'onFault'>,
   address: string,
@@ -36,11 +41,11 @@ export function call(house: House, { address, ...rest }: Call, timeoutMs = LONG_
   return openTcp({ ...rest, to: { address, port: house.listener.local.port }, timeoutMs })
 }
 
-/** It connects and bytes go both ways; answers both ends, which know each other. */
+/** Asserts that a connection is accepted and carries data both ways. Returns a recorder for each end. */
 export async function talks(house: House, calling: Call): Promise<Readonly<{ near: Listening; far: Listening }>> {
   const before = house.visitors.length
   const stream = await call(house, calling)
-  await until(() => house.visitors.length > before, 'the visitor', LONG_MS)
+  await until(() => house.visitors.length > before, 'the connection to be accepted', LONG_MS)
   const visitor = house.visitors.at(-1)
   assert.ok(visitor)
   const [near, far] = [new Listening(stream), new Listening(visitor)]
@@ -51,14 +56,17 @@ export async function talks(house: House, calling: Call): Promise<Readonly<{ nea
   return { near, far }
 }
 
-/** The kernel lets nothing of it through. */
+/** Asserts that the kernel drops the connection attempt, so that the dial times out. */
 export async function isDropped(house: House, calling: Call): Promise<void> {
   const before = house.visitors.length
   await failsWith(call(house, calling, SHORT_MS), 'timeout', /no answer within \d+ ms/)
   assert.equal(house.visitors.length, before)
 }
 
-/** The kernel has taken it in, and it is ended before anybody is told; one that the kernel drops would be a `timeout`. */
+/**
+ * Asserts that the kernel completes the handshake but the connection is reset before `onStream` is called. A dropped
+ * attempt would time out instead.
+ */
 export async function isReset(house: House, calling: Call, meanwhile?: () => Promise<void>): Promise<void> {
   const before = house.visitors.length
   const dialled = call(house, calling).then((stream) => new Listening(stream), reasonOf)
@@ -66,7 +74,7 @@ export async function isReset(house: House, calling: Call, meanwhile?: () => Pro
   const outcome = await dialled
   if (typeof outcome === 'string') assert.match(outcome, /broke the connection/)
   else {
-    await until(() => outcome.closed, 'the end of it', LONG_MS)
+    await until(() => outcome.closed, 'the connection to close', LONG_MS)
     assert.match(outcome.fault?.message ?? '', /broke the connection/)
   }
   assert.equal(house.visitors.length, before)
@@ -80,7 +88,7 @@ export async function failsWith(promise: Promise<unknown>, code: string, message
   })
 }
 
-/** Ends all that came, and checks that nothing went wrong on the way. */
+/** Closes the listener and all accepted connections, and fails if the listener reported an error. */
 export function closeHouse({ listener, visitors, faults }: House): void {
   listener.close()
   for (const visitor of visitors) visitor.destroy()

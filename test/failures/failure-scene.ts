@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Three nodes, two routers, a client and an API server. Each node has a speaker, and two also have a controller. The
- * client reaches one Service by Layer 2 and another one by BGP. Pods are on node-3 alone, which no scenario takes away,
- * so that what is measured is how long the load balancer needs.
+ * Test fixture for failure scenarios: three nodes, two routers, a client and an API server. Every node runs a speaker,
+ * and two also run a controller. The client reaches one Service over Layer 2 and another over BGP. Pods run only on
+ * node-3, which no scenario takes down, so that only the load balancer's failover time is measured.
  */
 import assert from 'node:assert/strict'
 import type { Manifest } from '../../lab/cluster/api-client.ts'
@@ -33,25 +33,25 @@ type Role = 'controller' | 'speaker'
 const SERVER = '192.168.1.254'
 export const POD = { pod: 'web', node: 'node-3', ip: '10.244.0.10', port: 80 }
 const ROUTERS = UPLINK_PLANS.filter(({ cable }) => cable !== null)
-/** Of the range for Layer 2, the first address that node-1 answers for, and after it node-2. */
+/** The first address of the Layer 2 range that node-1 owns, with node-2 as its successor. */
 export const NEAR = firstFor(NODES)
 export const FAR = '198.51.100.1'
 const CONTROLLERS: readonly NodeName[] = ['node-1', 'node-2']
 const READY_MS = 60_000
-/** An owner announces an address for 5 s. */
+/** Timeout for the client's neighbor cache to update. An owner sends gratuitous ARP for 5 s. */
 const TOLD_MS = 10_000
 
 export class FailureScene {
   readonly server: ApiServer
   readonly client: Host
   readonly routers: readonly Uplink[]
-  /** Asks by ARP who has the address of Layer 2, all the time. */
+  /** Continuously probes the Layer 2 address with ARP. */
   readonly prober: Prober
   readonly #hosts: ReadonlyMap<string, Host>
   readonly #running = new Map<string, ClusterProgram>()
   readonly #variables = new Map<string, Readonly<Record<string, string>>>()
 
-  /** `open` makes one, which ends with the sandbox. */
+  /** Use `create` instead. The fixture ends with the sandbox. */
   constructor(server: ApiServer, hosts: readonly Host[], routers: readonly Uplink[]) {
     this.server = server
     this.routers = routers
@@ -60,13 +60,14 @@ export class FailureScene {
     this.prober = new Prober(this.host('onlooker'), [NEAR], 10_000)
   }
 
-  /** Resolves when both addresses are announced, in the sandbox that this process is in. */
+  /** Creates the fixture in the current sandbox, and resolves when both addresses are announced. */
   static async open(): Promise<FailureScene> {
     const directory = sandboxDirectory()
-    assert.ok(directory, 'this is run in a sandbox')
+    assert.ok(directory, 'this file must be run in a sandbox')
     await settleIn()
-    process.channel?.unref() // the launcher may wait for us, not we for it
-    process.env['TMPDIR'] = directory // process ids, which name directories there, are the sandbox's own
+    process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
+    // Temporary directories are named after PIDs, which are unique only within the sandbox.
+    process.env['TMPDIR'] = directory
     const hosts = await buildNetwork([...MACHINES, ...ROUTERS.map(uplinkHost)])
     await run(['ip', 'address', 'add', `${SERVER}/24`, 'dev', 'switch'])
     const nodes = hosts.filter(({ name }) => NODES.some((node) => node === name))
@@ -78,7 +79,7 @@ export class FailureScene {
     await startUplinks(routers, scene.client)
     await scene.#install()
     await scene.#startPods(directory)
-    await scene.client.fetch(`http://${NEAR}/`, READY_MS) // starts what asks there
+    await scene.client.fetch(`http://${NEAR}/`, READY_MS) // This request warms up the HTTP client on that host.
     await scene.settled()
     return scene
   }
@@ -89,14 +90,14 @@ export class FailureScene {
     return host
   }
 
-  /** A node's program, running or not. */
+  /** Returns a node's speaker or controller process, whether or not it is still running. */
   on(node: NodeName, role: Role = 'speaker'): ClusterProgram {
     const program = this.#running.get(`${role}-${node}`)
     assert.ok(program, `there was no ${role} on ${node}`)
     return program
   }
 
-  /** What runs on a node: not each has a controller. */
+  /** Returns the components that run on a node. Not every node has a controller. */
   rolesOn(node: NodeName): readonly Role[] {
     return CONTROLLERS.includes(node) ? ['speaker', 'controller'] : ['speaker']
   }
@@ -105,7 +106,7 @@ export class FailureScene {
     return CONTROLLERS.map((node) => this.on(node, 'controller'))
   }
 
-  /** Starts a node's program as its Pod would; resolves when it is ready. */
+  /** Starts a node's speaker or controller as its Pod would, and resolves when it is ready. */
   async start(node: NodeName, role: Role = 'speaker'): Promise<ClusterProgram> {
     const name = `${role}-${node}`
     const own = ['--kubeconfig', this.server.kubeconfigFor(role), '--run-dir', runDirectoryOf(name)]
@@ -126,8 +127,8 @@ export class FailureScene {
   }
 
   /**
-   * Resolves when all is as it was before anything failed: node-1 answers alone, the client knows it, and routers use all
-   * nodes.
+   * Waits for the steady state: only node-1 answers ARP, the client's neighbor cache points to it, and the routers use
+   * all nodes.
    */
   async settled(): Promise<void> {
     const { mac } = this.host('node-1').plan
@@ -135,26 +136,26 @@ export class FailureScene {
     const neighbor = async () => await this.client.run(['ip', 'neighbour', 'show', NEAR])
     await until(
       async () => ((await neighbor()).includes(mac) ? true : undefined),
-      async () => `the client is to send to ${mac}, and has: ${await neighbor()}`,
+      async () => `expected the client's neighbor entry to be ${mac}, but it is: ${await neighbor()}`,
       TOLD_MS,
     )
     for (const router of this.routers) await forwarding(router, `${FAR}/32`, NODES.length)
   }
 
-  /** A Service with an address of its own choice, or the first that is free, and a Pod behind it. */
+  /** Creates a Service with one endpoint. It requests `address`, or otherwise gets the first free address. */
   async serve(name: string, address?: string): Promise<void> {
     const annotations = address === undefined ? {} : { 'metallb.io/loadBalancerIPs': address }
     await apply(this.server.client, [service(name, {}, { annotations }), endpointSlice(name, [POD.node])])
   }
 
-  /** The latest of each node and role. */
+  /** The most recent process for each node and role. */
   get programs(): readonly ClusterProgram[] {
     return [...this.#running.values()]
   }
 
   async #install(): Promise<void> {
     const { client } = this.server
-    // Nothing here calls webhooks.
+    // The scenarios do not use webhooks.
     await apply(
       client,
       installation().filter(({ metadata }) => !metadata.name.startsWith('metallb-webhook-')),
@@ -170,7 +171,7 @@ export class FailureScene {
     await Promise.all(['near', 'far'].map((name) => addressOf(this.server, name)))
   }
 
-  /** The Pod, and on each node what kube-proxy does. */
+  /** Starts the backend Pod, and installs on each node the forwarding rules that kube-proxy would. */
   async #startPods(directory: string): Promise<void> {
     const command = [process.execPath, BACKENDS, JSON.stringify([POD])]
     await new Program({ name: 'pods', host: this.host(POD.node), command }, directory).said('ready', READY_MS)
@@ -183,7 +184,9 @@ export class FailureScene {
     return { program, name: `${program}-of-${node}`, node, address: this.host(node).plan.address }
   }
 
-  /** A Pod that starts again has what it had before, also while there is no API server. */
+  /**
+   * Returns a Pod's environment variables. They are cached so that a restart works while the API server is unavailable.
+   */
   async #envOf(node: NodeName, role: Role): Promise<Readonly<Record<string, string>>> {
     const name = `${role}-${node}`
     const known = this.#variables.get(name) ?? (await variablesOf(this.server, this.#podOf(node, role)))
@@ -205,7 +208,7 @@ function runDirectoryOf(name: string): string {
 function firstFor(order: readonly string[]): string {
   const all = Array.from({ length: 11 }, (_, index) => `192.168.1.${240 + index}`)
   const found = all.find((ip) => rankingOf({ candidates: NODES, ads: [], ip }).join() === order.join())
-  assert.ok(found, `no address goes to ${order.join(', ')} in this order`)
+  assert.ok(found, `no address has the election order ${order.join(', ')}`)
   return found
 }
 
@@ -233,7 +236,7 @@ const MACHINES: readonly HostPlan[] = [
   }),
 ]
 
-/** The BGPPeers, with these fields besides. */
+/** Builds a BGPPeer for each router, with the given additional spec fields. */
 export function peersWith(fields: object): readonly Manifest[] {
   return ROUTERS.map(({ name, asn, address }) =>
     metallb('BGPPeer', name, { myASN: OWN_AS, peerASN: asn, peerAddress: address, ...fields }, 'v1beta2'),

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What clients notice of failures is what docs/dev/failures-measured.md says, and that describes all of them. */
+/**
+ * Verifies that the client impact of each failure is within the limits in docs/dev/failures-measured.md, and that the
+ * document covers every scenario.
+ */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
@@ -7,16 +10,16 @@ import { broken, undescribed } from './page.ts'
 import { measured, PAGE } from './run.ts'
 import { SCENARIOS } from './scenarios.ts'
 
-/** Ten minutes in `make soak`. */
+/** Duration of the API server outage. `make soak` uses ten minutes. */
 const AWAY_S = 20
-/** The machine may be busy. */
+/** Factor on the time limits, because the machine may be busy. */
 const TOLERANCE = 2
 
-test('every scenario has its place in the document', () => {
+test('docs/dev/failures-measured.md describes every failure scenario', () => {
   assert.deepEqual(undescribed(readFileSync(PAGE, 'utf8'), SCENARIOS), [])
 })
 
-test('whatever fails, clients notice no more than is promised', async (context) => {
+test('the client impact of every failure scenario is within its documented limit', async (context) => {
   const all = await measured(AWAY_S)
   for (const { title, seconds } of all) context.diagnostic(`${title}: ${seconds.toFixed(0)} s`)
   assert.equal(all.length, SCENARIOS.length)

@@ -3,8 +3,8 @@ import { test } from 'node:test'
 import { checkHistories } from '../sim/fleet-histories.ts'
 import { checkHostnameHistories } from '../sim/hostname-histories.ts'
 
-test('10,000 histories of two to five clusters: each way leads clients to a cluster that serves', () =>
+test('every traffic steering method sends clients to a serving cluster in 10,000 random histories of two to five clusters', () =>
   checkHistories(10_000))
 
-test('1,000 histories with differing specs: no DNS server denies a name that a cluster serves', () =>
+test('no DNS server denies a hostname that a cluster serves in 1,000 random histories with mismatched specs', () =>
   checkHostnameHistories(1000))

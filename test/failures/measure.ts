@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A part of `make soak`: the scenarios of failures.test.ts, with the API server away for ten minutes. Exit status 1 if
- * clients notice more than is promised. `--record` writes the table of docs/dev/failures-measured.md.
+ * Runs the scenarios of failures.test.ts with a ten-minute API server outage, as part of `make soak`. It exits with
+ * status 1 if the client impact exceeds a documented limit. `--record` writes the table in
+ * docs/dev/failures-measured.md.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism, loadavg } from 'node:os'

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What happens to the network and to whole machines. At the end of each story all is plugged in again. */
+/** Failure scenarios for the network and for whole nodes. Each scenario restores all connectivity at its end. */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { apply } from '../../lab/cluster/apply.ts'
@@ -14,12 +14,12 @@ import { FAR, type FailureScene, NEAR, NODES, type NodeName, POD, peersWith } fr
 import { visitsTo } from './notice.ts'
 import { takenOver } from './speaker-stories.ts'
 
-/** Longer than BFD needs, and than the hold time of the scenarios without it. */
+/** Duration of an outage. It exceeds the BFD detection time, and the hold time of the scenarios without BFD. */
 const AWAY_MS = 4000
-/** The shortest that there is; the default is 90 s. */
+/** The shortest allowed BGP hold time. The default is 90 s. */
 const HOLD_TIME = '3s'
 
-/** Its power is cut: nothing runs there, and nobody gets an answer. */
+/** Simulates a power loss on node-1 by taking its link down and killing its processes, and then restores it. */
 export async function nodeDies(scene: FailureScene): Promise<void> {
   const sinceMs = monotonicMs()
   await run(['ip', 'link', 'set', 'node-1', 'down'])
@@ -30,13 +30,13 @@ export async function nodeDies(scene: FailureScene): Promise<void> {
   await Promise.all([scene.start('node-1'), scene.start('node-1', 'controller')])
 }
 
-/** As somebody does who gives all nodes a new kernel: one after the other is drained, restarted, and taken back. */
+/** Simulates a kernel upgrade of all nodes: each in turn is drained, rebooted and undrained. */
 export async function nodesAreUpgraded(scene: FailureScene): Promise<void> {
   for (const node of NODES) {
     await drain(scene, node, 'new kernel')
     await scene.on(node).said(`node ${node} is drained (new kernel) and announces nothing`)
     await Promise.all(scene.rolesOn(node).map((role) => scene.on(node, role).stop()))
-    // The Pods cannot move here, so their node keeps its power.
+    // Pods cannot be rescheduled in this fixture, so their node stays up.
     if (node !== POD.node) {
       await run(['ip', 'link', 'set', node, 'down'])
       await sleep(500)
@@ -47,7 +47,7 @@ export async function nodesAreUpgraded(scene: FailureScene): Promise<void> {
   }
 }
 
-/** The client takes its second way when the cable to the first router goes dark. */
+/** Disconnects the first router, so that the client falls back to its second route, and then restores it. */
 export async function routerDies({ routers: [first] }: FailureScene): Promise<void> {
   assert.ok(first)
   await first.cutOff()
@@ -57,7 +57,9 @@ export async function routerDies({ routers: [first] }: FailureScene): Promise<vo
   await first.openPort()
 }
 
-/** The switch is cut in two: node-1 is alone, and the client, the routers and the API server are on the other side. */
+/**
+ * Partitions the switch so that node-1 is isolated from the client, the routers and the API server, and then heals it.
+ */
 export async function networkIsCut(scene: FailureScene): Promise<void> {
   const sinceMs = monotonicMs()
   await cutSwitch(['node-1'])
@@ -66,7 +68,7 @@ export async function networkIsCut(scene: FailureScene): Promise<void> {
   await healSwitch(['node-1'])
 }
 
-/** A firewall drops what speakers say to each other, and nothing else. */
+/** Drops only the memberlist and BFD traffic between node-1 and the other speakers, as a firewall would. */
 export async function speakersAreSeparated(scene: FailureScene): Promise<void> {
   const between = ['iifname', 'oifname'].flatMap((port) =>
     ['tcp', 'udp'].map((protocol) => `${port} "node-1" ${protocol} dport { 7946, 7947 } drop`),
@@ -79,8 +81,8 @@ export async function speakersAreSeparated(scene: FailureScene): Promise<void> {
 }
 
 /**
- * One packet in twenty is lost on the cable of node-1, whose speaker is well. Somebody drains the node, and from then on
- * no request is lost.
+ * Drops 5 % of the packets on the link of node-1, whose speaker stays healthy. It then drains the node and asserts that
+ * no further request is lost.
  */
 export async function cableIsBad(scene: FailureScene): Promise<void> {
   const some = ['iifname', 'oifname'].map((port) => `${port} "node-1" numgen random mod 100 < 5 drop`)
@@ -99,13 +101,13 @@ export async function cableIsBad(scene: FailureScene): Promise<void> {
   await drain(scene, 'node-1', null)
 }
 
-/** What `kubectl metallb drain NODE` does, and with null `undrain`. */
+/** Drains a node as `kubectl metallb drain NODE` does, or undrains it if `reason` is null. */
 async function drain({ server }: FailureScene, node: NodeName, reason: string | null): Promise<void> {
   const body = { metadata: { annotations: { [DRAIN_ANNOTATION]: reason } } }
   await server.client.request('PATCH', `/api/v1/nodes/${node}`, { body, type: 'application/merge-patch+json' })
 }
 
-/** All that learnt a MAC address forgets it: the switch, the client and the routers. */
+/** Flushes the switch's MAC table and the neighbor caches of the client and the routers. */
 export async function switchForgets(scene: FailureScene): Promise<void> {
   for (let times = 0; times < 3; times++) {
     await run(['bridge', 'fdb', 'flush', 'dev', 'switch', 'dynamic'])
@@ -115,7 +117,7 @@ export async function switchForgets(scene: FailureScene): Promise<void> {
   }
 }
 
-/** Makes sessions that only a timer ends, does the work, and makes the sessions of before again. */
+/** Runs `work` with BGP sessions that rely only on the hold timer, and then re-enables BFD. */
 export async function withoutBfd<T>(scene: FailureScene, work: () => Promise<T>): Promise<T> {
   await configure(scene, { holdTime: HOLD_TIME })
   const result = await work()
@@ -123,7 +125,7 @@ export async function withoutBfd<T>(scene: FailureScene, work: () => Promise<T>)
   return result
 }
 
-/** All sessions have begun anew when it resolves. */
+/** Applies new BGPPeer fields, and resolves when all sessions are re-established. */
 async function configure(scene: FailureScene, spec: object): Promise<void> {
   const isWanted = 'bfdProfile' in spec
   await apply(scene.server.client, peersWith(spec))
@@ -132,13 +134,13 @@ async function configure(scene: FailureScene, spec: object): Promise<void> {
       const up = await Promise.all(scene.routers.map((router) => router.bfdPeers()))
       return up.every(({ length }) => length === (isWanted ? NODES.length : 0)) ? true : undefined
     },
-    () => `BFD is to be ${isWanted ? 'up' : 'down'} on all routers`,
+    () => `expected BFD to be ${isWanted ? 'up' : 'down'} on all routers`,
     30_000,
   )
   await scene.settled()
 }
 
-/** The switch drops what these rules say for as long as the work takes. */
+/** Applies nftables drop rules on the switch for the duration of `work`. */
 async function filtered(rules: readonly string[], work: () => Promise<void>): Promise<void> {
   const chain = ['type filter hook forward priority 0', ...rules].join('; ')
   await run(['nft', '-f', '-'], `table bridge failure { chain forward { ${chain}; }; }\n`)

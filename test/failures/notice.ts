@@ -1,21 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What clients notice of a failure: one asks an address of Layer 2 without pause, and one an address of BGP. */
+/** Measures the impact of a failure on clients, with continuous requests to one Layer 2 address and one BGP address. */
 import { monotonicMs } from '../../lab/failover-record.ts'
 import { type Outcome, Visits } from '../../lab/visits.ts'
 import { FAR, type FailureScene, NEAR } from './failure-scene.ts'
 
-/** How an address is announced, as the table names it. */
+/** How an address is announced, as named in the results table. */
 export type Way = 'Layer 2' | 'BGP'
 export type Seen = Outcome &
   Readonly<{
-    /** The longest time in which nobody told who has the address; null: nobody needs to be asked. */
+    /** Longest interval without an ARP reply for the address, in milliseconds, or null if ARP is not involved. */
     arpMs: number | null
   }>
 export type Notice = Readonly<Record<Way, Seen>>
 
 const EVERY_MS = 10
 
-/** Plays a story while clients ask. It ends when both addresses are announced as before. */
+/**
+ * Runs a failure scenario under client traffic and returns its impact. It finishes when both addresses are announced as
+ * before.
+ */
 export async function noticed(scene: FailureScene, story: () => Promise<void>): Promise<Notice> {
   const [near, far] = [visitsTo(scene, NEAR), visitsTo(scene, FAR)]
   await Promise.all([near.start(), far.start()])
@@ -28,7 +31,7 @@ export async function noticed(scene: FailureScene, story: () => Promise<void>): 
   return { 'Layer 2': { ...(await near.stop()), arpMs }, BGP: { ...(await far.stop()), arpMs: null } }
 }
 
-/** A client that opens a connection for each request. */
+/** Creates an HTTP traffic generator that opens a new connection for each request. */
 export function visitsTo({ client }: FailureScene, address: string): Visits {
   return new Visits(client, `http://${address}/`, EVERY_MS)
 }

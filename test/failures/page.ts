@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What was measured, judged by what was promised, and as the table of docs/dev/failures-measured.md. */
+/**
+ * Compares the measured client impact with the documented limits, and formats the table in
+ * docs/dev/failures-measured.md.
+ */
 import { anchorsOf } from '../rules/links.ts'
 import type { Notice, Seen, Way } from './notice.ts'
 import type { Promised, Scenario } from './scenarios.ts'
@@ -11,10 +14,10 @@ const BEGIN = '<!-- measured: begin -->'
 const END = '<!-- measured: end -->'
 const HEAD = `| failure | announced by | longest time without an answer | requests lost | a guide promises | what to do |
 |---|---|---|---|---|---|`
-/** A client asks once more by ARP after so long. */
+/** Interval after which a client retransmits an ARP request. */
 const ASKED_AGAIN_MS = 1000
 
-/** One for each way about which something is promised. */
+/** Returns one row for each scenario and announcement mode that has a documented limit. */
 function rowsOf(scenarios: readonly Scenario[], measured: readonly Measured[]): Row[] {
   return scenarios.flatMap((scenario) => {
     const { title, promised } = scenario
@@ -25,32 +28,34 @@ function rowsOf(scenarios: readonly Scenario[], measured: readonly Measured[]): 
   })
 }
 
-/** Whether clients noticed no more than they may, or than `tolerance` times that. */
+/** Reports whether the measured client impact is within a limit, scaled by `tolerance`. */
 export function isKept({ lost, gapMs, lossMs, arpMs }: Seen, { mostMs }: Promised, tolerance = 1): boolean {
   if (mostMs === null) return true
   if (mostMs === 0) return lost === 0 && (arpMs ?? 0) <= ASKED_AGAIN_MS
   return Math.max(gapMs, lossMs, arpMs ?? 0) <= mostMs * tolerance
 }
 
-/** One line for each promise that was not kept. */
+/** Returns one message for each measurement that exceeds its documented limit. */
 export function broken(scenarios: readonly Scenario[], measured: readonly Measured[], tolerance = 1): string[] {
   return rowsOf(scenarios, measured)
     .filter(({ seen, promised }) => !isKept(seen, promised, tolerance))
-    .map((row) => `${cellsOf(row).join(', ')}; allowed are ${row.promised.mostMs} ms: ${row.seen.reason}`)
+    .map((row) => `${cellsOf(row).join(', ')}; the limit is ${row.promised.mostMs} ms: ${row.seen.reason}`)
 }
 
 function losses({ asked, lost, lossMs }: Seen): string {
   return lost === 0 ? `none of ${asked}` : `${lost} of ${asked}, in ${lossMs} ms`
 }
 
-/** The page with this table in place of its former one. Throws if it has no place for it. */
+/** Replaces the results table in the Markdown document. Throws if the begin and end markers are missing. */
 export function withTable(page: string, head: string, rows: readonly string[]): string {
   const [from, to] = [page.indexOf(BEGIN), page.indexOf(END)]
-  if (from < 0 || to < from) throw new Error(`the page needs ${BEGIN} and ${END}`)
+  if (from < 0 || to < from) throw new Error(`the document must contain ${BEGIN} and ${END}`)
   return `${page.slice(0, from)}${BEGIN}\n${head}\n\n${HEAD}\n${rows.join('\n')}\n${page.slice(to)}`
 }
 
-/** Lines of the table. The first of a failure has the links to what the page says about it, and to what else there is. */
+/**
+ * Formats the rows of the results table. Only a scenario's first row has the links to its section and to further help.
+ */
 export function tableRows(scenarios: readonly Scenario[], measured: readonly Measured[]): string[] {
   const rows = rowsOf(scenarios, measured)
   return rows.map((row, index) => {
@@ -69,7 +74,7 @@ function anchorOf(title: string): string {
   return [...anchorsOf(`## ${title}\n`)].join()
 }
 
-/** Scenarios that the page does not describe, or does not have in its table. */
+/** Returns the titles of the failure scenarios that have no section or no table row in the document. */
 export function undescribed(page: string, scenarios: readonly Scenario[]): string[] {
   const isThere = ({ title }: Scenario) => page.includes(`\n## ${title}\n`) && page.includes(`](#${anchorOf(title)})`)
   return scenarios.filter((scenario) => !isThere(scenario)).map(({ title }) => title)

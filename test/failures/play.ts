@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Plays all scenarios in a sandbox, one after the other, and prints what clients noticed as JSON. A scenario whose story
- * goes otherwise is the last one, because nobody knows what it left behind. Words after `play.ts` pick scenarios.
+ * Runs all failure scenarios sequentially in a sandbox, and prints the client impact as JSON. It stops at the first
+ * scenario that fails, because the remaining state is unknown. Command-line arguments select scenarios by title.
  */
 import { reasonOf } from '../../src/lib/fault.ts'
 import { FailureScene } from './failure-scene.ts'
@@ -31,4 +31,4 @@ for (const scenario of SCENARIOS) {
   played.push(latest)
   if ('failure' in latest) break
 }
-process.stdout.write(JSON.stringify(played), () => process.exit()) // and with us the sandbox
+process.stdout.write(JSON.stringify(played), () => process.exit()) // Exiting also ends the sandbox.

@@ -8,11 +8,11 @@ import type { Played } from './play.ts'
 export const PAGE = join(import.meta.dirname, '../../docs/dev/failures-measured.md')
 
 /**
- * Plays the scenarios with the API server away for so many seconds in one of them. Throws where a story goes otherwise
- * than it should. `words` pick scenarios by their titles; without any it is all of them.
+ * Runs the failure scenarios in a sandbox and returns their measurements. `apiOutageSeconds` is the duration of the API
+ * server outage, and `filters` select scenarios by title (default: all). Throws if a scenario fails.
  */
 export async function measured(awayS: number, words: readonly string[] = []): Promise<readonly Measured[]> {
-  buildTool('test/bench/arp-prober.c') // and with it the native part
+  buildTool('test/bench/arp-prober.c') // This also builds the native addon.
   process.env['FAILURES_AWAY_SECONDS'] = String(awayS)
   const output = await runScript([join(import.meta.dirname, 'play.ts'), ...words], (awayS + 400) * 1000)
   const played: readonly Played[] = JSON.parse(output)

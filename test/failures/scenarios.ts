@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The failures that docs/dev/failures-measured.md describes, in its order. The document has a heading of the same words for
- * each of them. What is promised are the words of a widely used guide to MetalLB's high availability, or our own.
+ * Lists the failure scenarios of docs/dev/failures-measured.md in document order. Each title equals a heading in that
+ * document. The limits come from a widely used guide to MetalLB high availability, or from this project.
  */
 import { apiServerIsAway, controllersCrash, etcdIsRestored, withBackup } from './cluster-stories.ts'
 import type { FailureScene } from './failure-scene.ts'
@@ -25,11 +25,14 @@ import {
   twoSpeakersCrash,
 } from './speaker-stories.ts'
 
-/** What clients may notice at most. */
+/** Maximum client impact that a failure scenario may have. */
 export type Promised = Readonly<{
-  /** What the guide says; empty: nothing. */
+  /** The guide's claim about this failure, or '' if it makes none. */
   guide: string
-  /** For so long requests may be lost or without an answer; 0: none may be lost; null: until somebody acts. */
+  /**
+   * Maximum duration in milliseconds of lost or unanswered requests. 0 means that no request may be lost, and null that
+   * the impact lasts until an operator intervenes.
+   */
   mostMs: number | null
 }>
 
@@ -38,10 +41,10 @@ type Story = (scene: FailureScene) => Promise<void>
 export type Scenario = Readonly<{
   title: string
   promised: Readonly<Partial<Record<Way, Promised>>>
-  /** What to read then, as a link of the document. */
+  /** Markdown link to the runbook or guide for this failure. */
   help: string
   story: Story
-  /** Prepares the story, and clears up after it. */
+  /** Wraps the scenario with setup and cleanup. */
   around?: (scene: FailureScene, play: () => Promise<Notice>) => Promise<Notice>
 }>
 
@@ -56,14 +59,14 @@ const FAILOVER = within('2 to 10 s', 'less than 1 s with BFD')
 const QUORUM = within('no service without a quorum', 'no service without a quorum')
 const SPLIT = within('several nodes may answer', '')
 const UNNOTICED = both('', 0)
-/** The shortest hold time that there is. */
+/** Limit for scenarios without BFD: the shortest allowed BGP hold time. */
 const HELD = { BGP: { guide: 'after the hold time', mostMs: 3000 } }
 
-/** Up to a second of it passes until the client's kernel uses its other cable. */
+/** Limit for a router failure. Up to one second of it passes before the client's kernel uses its other link. */
 const DETOUR = { BGP: { guide: 'traffic moves to other routers', mostMs: 2000 } }
 
 const MAINTENANCE = '[Drain the node](../guides/maintenance.md)'
-/** Of the alert with this name. */
+/** Formats a Markdown link to the runbook of an alert. */
 const runbook = (alert: string) => `[${alert}](../runbooks/${alert}.md)`
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -155,7 +158,7 @@ export const SCENARIOS: readonly Scenario[] = [
   },
 ]
 
-/** Plays one on a scene where all is well, and leaves it so. */
+/** Runs one failure scenario on a healthy fixture, returns its client impact, and leaves the fixture healthy. */
 export async function play(scene: FailureScene, { story, around }: Scenario): Promise<Notice> {
   const playing = async () => await noticed(scene, async () => await story(scene))
   return around ? await around(scene, playing) : await playing()

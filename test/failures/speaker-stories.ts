@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What happens to speakers. Each story begins and ends with three that are well; node-1 answers by Layer 2. */
+/**
+ * Failure scenarios for speakers. Each starts and ends with three healthy speakers, and with node-1 as the Layer 2
+ * owner.
+ */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { monotonicMs } from '../../lab/failover-record.ts'
@@ -25,7 +28,7 @@ export async function twoSpeakersCrash(scene: FailureScene): Promise<void> {
   await Promise.all([scene.start('node-1'), scene.start('node-2')])
 }
 
-/** As a DaemonSet does it: the next Pod is replaced when the one before is ready. */
+/** Restarts all speakers like a DaemonSet rolling update: the next is replaced when the previous one is ready. */
 export async function speakersAreUpgraded(scene: FailureScene): Promise<void> {
   for (const node of NODES) {
     assert.equal(await scene.on(node).stop(), 0)
@@ -33,7 +36,7 @@ export async function speakersAreUpgraded(scene: FailureScene): Promise<void> {
   }
 }
 
-/** A virtual machine that is moved stands still for some seconds. */
+/** Suspends a speaker for a few seconds, as during the live migration of a virtual machine. */
 export async function speakerPauses(scene: FailureScene): Promise<void> {
   const sinceMs = monotonicMs()
   scene.on('node-1').pause()
@@ -42,7 +45,7 @@ export async function speakerPauses(scene: FailureScene): Promise<void> {
   scene.on('node-1').resume()
 }
 
-/** It runs for 10 ms of every 100 ms, as a Pod does that has used up its share of the processor. */
+/** Lets a speaker run for only 10 ms of every 100 ms, like a Pod that is throttled by its CPU limit. */
 export async function speakerIsSlow(scene: FailureScene): Promise<void> {
   const speaker = scene.on('node-1')
   for (const endMs = monotonicMs() + 5000; monotonicMs() < endMs; ) {
@@ -53,7 +56,7 @@ export async function speakerIsSlow(scene: FailureScene): Promise<void> {
   }
 }
 
-/** Resolves when another node answers for the address of node-1. */
+/** Waits until another node answers ARP for the address that node-1 owned. */
 export async function takenOver(scene: FailureScene, sinceMs: number): Promise<void> {
   await scene.prober.takenOver(scene.host('node-1').plan.mac, sinceMs)
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The webhook server from hostile hands: whatever bytes come on whatever path, beside objects that nobody checked, there
- * is an answer or one sentence, within bounds of work. A bug would end this process. FUZZ_SEED and FUZZ_SECONDS repeat
- * or prolong a run.
+ * Fuzzes the admission webhook server. For any request body on any path, and with unvalidated objects in the cluster,
+ * it must return a review or a one-line error within a CPU time limit. A bug would crash this process. FUZZ_SEED
+ * reproduces a run and FUZZ_SECONDS extends it.
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -19,7 +19,7 @@ import { workMs } from './work.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 5)
-/** Also on a busy machine: a fuzzer that hardly runs finds nothing. */
+/** Minimum number of runs even on a busy machine, because a fuzzer that barely runs finds nothing. */
 const LEAST_RUNS = 400
 const MS_PER_MB = 2000
 const SLACK_MS = 500
@@ -40,7 +40,7 @@ const OBJECTS = [
   node('n1', { a: 'b' }),
 ]
 const DEEP: unknown = JSON.parse(`${'['.repeat(150)}${']'.repeat(150)}`)
-/** What stands in place of a value. */
+/** Values that the mutator substitutes for valid ones. */
 const VALUES: readonly unknown[] = [
   null,
   true,
@@ -69,7 +69,7 @@ const random = randomOf(SEED)
 const below = (limit: number): number => Math.floor(random() * limit)
 const pick = <T>(values: readonly T[]): T | undefined => values[below(values.length)]
 
-/** A copy in which one value in seventy or so is another one, or is gone, or has a sibling. */
+/** Returns a copy in which about one value in 70 is replaced, removed, or moved to another key. */
 function twist(value: unknown, chance = 0.015): unknown {
   if (random() < chance) return pick(VALUES)
   if (Array.isArray(value)) return value.map((item) => twist(item, chance))
@@ -103,7 +103,7 @@ function bodyFor(path: string): Buffer {
   return Buffer.concat([text.subarray(0, at), Buffer.from([below(256), below(256)]), text.subarray(at + below(20))])
 }
 
-/** What is stored may be as odd as what comes. */
+/** Fake API server whose stored objects may be as malformed as the requests. */
 const api: KubeApi = {
   async request({ path }) {
     const plural = path.split('/').at(-1)
@@ -131,7 +131,10 @@ after(async () => {
   await server.close()
 })
 
-/** A bug in the server ends a daemon; here it has to end the call that nobody will answer. */
+/**
+ * A bug in the server would crash a daemon. Here it must reject the pending request, which would otherwise never get a
+ * response.
+ */
 const bug = new Promise<never>((_, reject) => {
   process.once('uncaughtExceptionMonitor', reject)
 })
@@ -162,7 +165,7 @@ function check(status: number, text: string): void {
   else assert.ok(['Success', 'Failure'].includes(response.result.status))
 }
 
-test(`twisted reviews, seed ${SEED}, ${SECONDS} s`, async (context) => {
+test(`the webhook server returns a review or a one-line error for every mutated request (seed ${SEED}, ${SECONDS} s)`, async (context) => {
   const stopAt = performance.now() + SECONDS * 1000
   const answers = new Map<number, number>()
   for (let run = 0; performance.now() < stopAt || run < LEAST_RUNS; run++) {
@@ -175,39 +178,45 @@ test(`twisted reviews, seed ${SEED}, ${SECONDS} s`, async (context) => {
       answers.set(status, (answers.get(status) ?? 0) + 1)
       const allowedMs = SLACK_MS + (body.length / 2 ** 20) * MS_PER_MB
       assert.ok(workMs() - start <= allowedMs, `${body.length} bytes: ${Math.round(workMs() - start)} ms`)
-      assert.equal(Reflect.get({}, 'polluted'), undefined, 'no prototype is touched')
+      assert.equal(Reflect.get({}, 'polluted'), undefined, 'Object.prototype must not be polluted')
     } catch (thrown) {
       throw new Error(`seed ${SEED}, run ${run}: ${path} ${body.toString('latin1').slice(0, 5000)}`, { cause: thrown })
     }
   }
   context.diagnostic(JSON.stringify([...answers]))
-  assert.ok((answers.get(200) ?? 0) > 100 && (answers.get(400) ?? 0) > 20, 'a fuzzer that hardly runs finds nothing')
+  assert.ok(
+    (answers.get(200) ?? 0) > 100 && (answers.get(400) ?? 0) > 20,
+    'too few responses with status 200 or 400 for a meaningful run',
+  )
 })
 
-/** Bodies of a MB or more that are valid, and a lot of work. */
+/** Well-formed objects of one MB or more that are expensive to validate. */
 const DENSE: readonly (readonly [string, object])[] = [
   [
-    '100,000 addresses',
+    'a pool with 100,000 addresses',
     pool(
       'z',
       Array.from({ length: 100_000 }, (_, i) => `10.${i >> 16}.${(i >> 8) & 255}.${i & 255}/32`),
     ),
   ],
   [
-    '100,000 overlapping addresses',
+    'a pool with 100,000 overlapping ranges',
     pool(
       'z',
       Array.from({ length: 100_000 }, () => '10.0.0.0/8'),
     ),
   ],
-  ['50,000 names', l2('z', { ipAddressPools: Array.from({ length: 50_000 }, (_, i) => `pool-${i}`) })],
   [
-    '50,000 communities',
+    'an L2Advertisement with 50,000 pool names',
+    l2('z', { ipAddressPools: Array.from({ length: 50_000 }, (_, i) => `pool-${i}`) }),
+  ],
+  [
+    'a Community with 50,000 entries',
     community('z', ...Array.from({ length: 50_000 }, (_, i) => ({ name: `c${i % 7}`, value: 'x' }))),
   ],
 ]
 for (const [what, object] of DENSE) {
-  test(`${what} are answered within ${MS_PER_MB} ms of work a MB`, async () => {
+  test(`the webhook server validates ${what} within ${MS_PER_MB} ms of CPU time per MB`, async () => {
     const asked = { uid: 'u', operation: 'CREATE', namespace: NAMESPACE, object }
     const body = Buffer.from(
       JSON.stringify({ apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', request: asked }),
@@ -216,6 +225,6 @@ for (const [what, object] of DENSE) {
     const { status, text } = await ask('/secret', body)
     check(status, text)
     assert.ok(workMs() - start <= SLACK_MS + (body.length / 2 ** 20) * MS_PER_MB, `${Math.round(workMs() - start)} ms`)
-    assert.ok(text.length < 2 ** 20, `an answer of ${text.length} bytes`)
+    assert.ok(text.length < 2 ** 20, `the response has ${text.length} bytes`)
   })
 }

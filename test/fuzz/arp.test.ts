@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The C parsing of ARP under libFuzzer and AddressSanitizer, from named seeds. */
+/** Fuzzes the C parser for ARP with libFuzzer and AddressSanitizer, starting from named seeds. */
 import { fuzzParser } from './parser.ts'
 
-/** A table of one address, 198.51.100.1, everywhere; then the flag for another host. */
+/** An address table with 198.51.100.1 on all interfaces, followed by the flag that marks a frame for another host. */
 const TABLE = '01 01 08 00'
 const TABLE_OTHER_HOST = '01 01 08 01'
 const REQUEST = 'ffffffffffff 020000000001 0806 0001 0800 06 04 0001 020000000001 c6336409 000000000000 c6336401'
 
-/** The frames of the hostile inputs; a crash that fuzzing finds becomes a row here. */
+/** Seed frames. Add a row for every crash that fuzzing finds. */
 const SEEDS: [string, string][] = [
   ['request', `${TABLE} ${REQUEST}`],
   ['request with padding', `${TABLE} ${REQUEST} ${'00'.repeat(18)}`],
-  ['request to our MAC address', `${TABLE} ${REQUEST.replace('ffffffffffff', '02000000000a')}`],
-  ['request of a VLAN whose tag the kernel took off', `${TABLE_OTHER_HOST} ${REQUEST}`],
+  ['unicast request to the local MAC address', `${TABLE} ${REQUEST.replace('ffffffffffff', '02000000000a')}`],
+  ['request from a VLAN whose tag the kernel stripped', `${TABLE_OTHER_HOST} ${REQUEST}`],
   ['probe from 0.0.0.0', `${TABLE} ${REQUEST.replace('c6336409', '00000000')}`],
   ['gratuitous from another MAC address', `${TABLE} ${REQUEST.replace('c6336409', 'c6336401')}`],
   ['reply', `${TABLE} ${REQUEST.replace('04 0001', '04 0002')}`],

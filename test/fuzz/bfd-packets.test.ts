@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Packets of hostile peers: seeded changes of good ones, given to the codec and to a watch. FUZZ_RUNS makes it longer. */
+/** Feeds seeded mutations of valid BFD packets to the codec and to a BFD mesh session. FUZZ_RUNS extends the run. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CONTROL_BYTES, decode, encode, MALFORMATIONS } from '../../src/bfd/codec.ts'
@@ -8,7 +8,7 @@ import { createLog } from '../../src/lib/log.ts'
 import { checkOrders, corpus, ListeningReflex, mutate, RUNS } from './bfd-work.ts'
 import { randomOf } from './mutations.ts'
 
-test(`${RUNS} changed packets: each is a packet that can be written again, or malformed by name`, () => {
+test(`the BFD decoder returns a packet that round-trips or a named error for each of ${RUNS} mutated packets`, () => {
   const random = randomOf(5880)
   const packets = [...corpus(7), ...corpus(0)].map(encode)
   const seen = new Map<string, number>()
@@ -24,12 +24,12 @@ test(`${RUNS} changed packets: each is a packet that can be written again, or ma
   assert.deepEqual(
     [...MALFORMATIONS, 'packet'].filter((outcome) => !seen.has(outcome)),
     [],
-    'all outcomes are tried',
+    'every outcome must occur at least once',
   )
 })
 
-/** The reflex passes on what the other end has sealed only: here that end is a broken speaker. */
-test(`${RUNS} changed packets and silences leave a watch in order`, () => {
+/** The fast path delivers only authenticated packets, so this test models a faulty peer speaker. */
+test(`a BFD mesh session keeps its invariants through ${RUNS} mutated packets and random detection timeouts`, () => {
   const reflex = new ListeningReflex()
   let [ups, losses] = [0, 0]
   const watches = new Watches({
@@ -54,7 +54,7 @@ test(`${RUNS} changed packets and silences leave a watch in order`, () => {
     const bytes = mutate(packets[Math.floor(random() * packets.length)] ?? new Uint8Array(), random)
     reflex.listener?.onPacket({ socket: 1, session: 2, from, ttl: 255, bytes })
     checkOrders(reflex.ordered)
-    assert.ok(losses <= ups, 'nobody is lost who was not there')
+    assert.ok(losses <= ups, 'a peer was reported lost without having been up')
   }
   assert.ok(ups > 10 && losses > 10)
   watches.close()

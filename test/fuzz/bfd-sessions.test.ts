@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Packets of hostile peers, silences and other profiles, given to sessions with BGP peers. FUZZ_RUNS makes it longer. */
+/**
+ * Feeds mutated packets, detection timeouts and profile changes to the BFD sessions with BGP peers. FUZZ_RUNS extends
+ * the run.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CONTROL_BYTES, encode } from '../../src/bfd/codec.ts'
@@ -43,7 +46,7 @@ function newStage(): Stage {
   return { reflex, sessions, ends, ups: () => ups }
 }
 
-/** Whatever the peer says, what the reflex is ordered to do is within what both sides may ask for. */
+/** Asserts that the fast path's configuration stays within the limits that both ends allow, whatever the peer sends. */
 function check({ reflex, sessions, ends, ups }: Stage, timers: BfdProfileTimers): void {
   const [view] = [...sessions.views()]
   assert.ok(view)
@@ -56,10 +59,13 @@ function check({ reflex, sessions, ends, ups }: Stage, timers: BfdProfileTimers)
   }
   assert.ok(reflex.echo === null || (state === 'Up' && timers.echoMs !== null && reflex.echo.intervalUs >= 50_000))
   assert.deepEqual([ups(), ups() - downEvents], [upEvents, state === 'Up' ? 1 : 0])
-  assert.ok(ends.values().reduce((sum, count) => sum + count, 0) <= downEvents, 'nobody is lost who was not there')
+  assert.ok(
+    ends.values().reduce((sum, count) => sum + count, 0) <= downEvents,
+    'a peer was reported down without having been up',
+  )
 }
 
-test(`${RUNS} changed packets, silences and other profiles leave a session in order`, () => {
+test(`a BFD session keeps its invariants through ${RUNS} mutated packets, detection timeouts and profile changes`, () => {
   const stage = newStage()
   const { reflex, sessions, ends } = stage
   let timers: BfdProfileTimers = PROFILE
@@ -84,6 +90,10 @@ test(`${RUNS} changed packets, silences and other profiles leave a session in or
     reflex.listener?.onPacket({ socket: 1, session: 2, from, ttl: 255, bytes })
     check(stage, timers)
   }
-  assert.deepEqual([...ends.keys()].toSorted(), ['echoFailed', 'neighborDown', 'timeExpired'], 'all ends are tried')
+  assert.deepEqual(
+    [...ends.keys()].toSorted(),
+    ['echoFailed', 'neighborDown', 'timeExpired'],
+    'every down reason must occur at least once',
+  )
   sessions.close()
 })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Packets of hostile peers, and a reflex that only hears what is ordered. FUZZ_RUNS makes the runs longer. */
+/**
+ * Fixture for BFD fuzz tests: a packet corpus, a mutator, and a fake fast path that records its configuration.
+ * FUZZ_RUNS extends the runs.
+ */
 import assert from 'node:assert/strict'
 import { CONTROL_BYTES, type ControlPacket } from '../../src/bfd/codec.ts'
 import { initialSession, packetOf } from '../../src/bfd/fsm.ts'
@@ -9,7 +12,10 @@ export const RUNS = Number(process.env['FUZZ_RUNS'] ?? '60000')
 const PEER = 0x0102_0304
 const timers = { desiredMinTxUs: 100_000, requiredMinRxUs: 100_000, detectMult: 4 }
 
-/** Good packets of a peer that knows our discriminator, or does not. */
+/**
+ * Returns valid control packets in all states from a peer that uses `localId` as the remote discriminator (0 if it is
+ * unknown).
+ */
 export function corpus(ourId: number): ControlPacket[] {
   const session = { ...initialSession(PEER, timers), remoteId: ourId }
   return (['AdminDown', 'Down', 'Init', 'Up'] as const).flatMap((state) => {
@@ -24,7 +30,9 @@ export function corpus(ourId: number): ControlPacket[] {
   })
 }
 
-/** Mostly small changes: what stays valid gets furthest. */
+/**
+ * Returns a mutated copy of a packet. Most mutations are small, because packets that stay valid reach the most code.
+ */
 export function mutate(good: Uint8Array, random: () => number): Uint8Array {
   const below = (limit: number): number => Math.floor(random() * limit)
   const bytes = Uint8Array.from(good)
@@ -37,14 +45,14 @@ export function mutate(good: Uint8Array, random: () => number): Uint8Array {
   return random() < 0.1 ? Uint8Array.of(...bytes, ...new Uint8Array(below(224))) : bytes
 }
 
-/** Only hears: what a watch orders, and what it sends. */
+/** Fake BFD fast path that only records the session configuration and counts sent packets. */
 export class ListeningReflex implements BfdReflex {
   listener: BfdReflexListener | undefined
   ordered: BfdSession | undefined
   echo: BfdEcho | null = null
-  /** Of our echoes, as many have come back. */
+  /** Number of echo packets that have returned. */
   echoIn = 0
-  /** Packets with our discriminator. */
+  /** Number of received control packets with the local discriminator. */
   controlIn = 0
   discriminator = 0
   sent = 0
@@ -89,7 +97,7 @@ export class ListeningReflex implements BfdReflex {
   close(): void {}
 }
 
-/** What goes down to the reflex has the size and the numbers that it can take. */
+/** Asserts that a session configuration has the packet sizes and value ranges that the BFD fast path accepts. */
 export function checkOrders(state: BfdSession | undefined): asserts state is BfdSession {
   assert.ok(state)
   const { packet, expected, intervalUs, detectUs, detectMult } = state

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * BGP messages without their markers. Captured between BIRD 2.0.12, FRR 8.4, GoBGP 3.10 and ExaBGP 4.2.21 of Debian in
- * two network namespaces; BIRD is AS 4200000001, 10.9.0.1, and the others have AS numbers from 64502 on.
+ * Test vectors: BGP messages without their markers. They were captured between Debian's BIRD 2.0.12, FRR 8.4, GoBGP
+ * 3.10 and ExaBGP 4.2.21 in two network namespaces. BIRD is AS 4200000001 at 10.9.0.1, and the others have AS numbers
+ * from 64502 upwards.
  */
 import { type AddressFamily, type Dialect, INITIAL_DIALECT } from '../../src/bgp/codec/message.ts'
 import { fromHex } from '../../src/lib/bytes.ts'
 
 const BOTH: ReadonlySet<AddressFamily> = new Set(['ipv4', 'ipv6'])
-/** What two modern speakers agree on. */
+/**
+ * Codec options that two modern BGP speakers negotiate: 4-octet AS numbers, both address families, and extended next
+ * hop.
+ */
 export const FOUR_OCTETS: Dialect = {
   ...INITIAL_DIALECT,
   fourOctetAs: true,
@@ -17,19 +21,22 @@ export const FOUR_OCTETS: Dialect = {
 export const TWO_OCTETS: Dialect = { ...FOUR_OCTETS, fourOctetAs: false }
 export const INTERNAL: Dialect = { ...FOUR_OCTETS, internal: true }
 
-/** The bytes of a message: from its marker on, when the text begins with its length. */
+/**
+ * Returns the bytes of a BGP message, given its hex text from the length field onwards, by prepending the 16-byte
+ * marker.
+ */
 export function messageOf(hex: string): Uint8Array {
   return fromHex('ff'.repeat(16) + hex)
 }
 
-/** A message around a body, with the length that it needs. */
+/** Wraps a body in a BGP message header with the given type and the correct length. */
 export function messageAround(type: number, body: string | Uint8Array): Uint8Array {
   const bytes = typeof body === 'string' ? fromHex(body) : body
   const length = 19 + bytes.length
   return Uint8Array.from([...new Uint8Array(16).fill(255), length >> 8, length & 255, type, ...bytes])
 }
 
-/** An UPDATE of three fields in hexadecimal, lengths counted. */
+/** Builds a BGP UPDATE from hex path attributes, NLRI and withdrawn routes, and computes the length fields. */
 export function updateAround(attributes: string, reached = '', withdrawn = ''): Uint8Array {
   const [gone, path] = [fromHex(withdrawn), fromHex(attributes)]
   const lengths = [gone, path].map(({ length }) => [length >> 8, length & 255])
@@ -39,10 +46,13 @@ export function updateAround(attributes: string, reached = '', withdrawn = ''): 
 
 export type Vector = Readonly<{
   name: string
-  /** How AS numbers were told in that session. */
+  /** Size of AS numbers in bytes in the captured session. */
   asBytes: 2 | 4
   hex: string
-  /** How we say the same, where it differs: attributes in order, short lengths, one parameter for all capabilities. */
+  /**
+   * The output of our encoder if it differs: attributes in order, short length fields, and one parameter for all
+   * capabilities.
+   */
   ours?: string
 }>
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * BGP messages from hostile hands: seeded mutations of what BIRD, FRR, GoBGP and ExaBGP send, with lengths that lie and
- * with lengths that fit. Nothing may be thrown, the work must stay in proportion, what comes out must be in order and
- * survive being written, and memory must not grow. FUZZ_SEED and FUZZ_SECONDS repeat or prolong a run.
+ * Fuzzes the BGP codec with seeded mutations of messages from BIRD, FRR, GoBGP and ExaBGP, with both wrong and
+ * consistent length fields. The decoder must not throw, CPU time must be linear in the input size, decoded messages
+ * must be valid and re-encodable, and memory must not grow. FUZZ_SEED reproduces a run and FUZZ_SECONDS extends it.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -27,7 +27,7 @@ const MS_PER_MB = 4000
 const SLACK_MS = 500
 const HEAP_GROWTH_BYTES = 32 * 2 ** 20
 const LONGEST = 65_535
-/** On a slow machine, too, so that all sorts of answers are seen. */
+/** Minimum number of runs even on a slow machine, so that every kind of outcome occurs. */
 const LEAST_RUNS = 5000
 
 const DIALECTS: readonly Dialect[] = [
@@ -39,7 +39,7 @@ const DIALECTS: readonly Dialect[] = [
 ]
 const LONG: Dialect = { ...INTERNAL, maxBytes: LONGEST }
 const CORPUS = VECTORS.map(({ hex }) => messageOf(hex))
-/** Attributes, capabilities, prefixes and lengths that mean something somewhere. */
+/** Byte sequences that are meaningful as attributes, capabilities, prefixes or lengths. */
 const PIECES = `
   00 ff 7f 80 c0 90 d0 40 0000 ffff 00ff 0100 1000 40010100 40010103 400200 40020602010000fbf6 500200060201fa56ea01
   400206ff010000fbf6 40020202 0200 40030400000000 400304e0000001 80040400000007 90040004 40050400000064 400600
@@ -52,7 +52,7 @@ const PIECES = `
   .split(/\s+/)
   .map(fromHex)
 
-/** Whole attributes: those without which there is no route several times. */
+/** Complete path attributes. The mandatory ones are listed several times, so that they are picked more often. */
 const BASE = ['40010100', '40020602010000fbf6', '4002040201fbf6', '4003040a090002']
 const MP_REACH = '800e1c00020110 20010db8000900000000000000000002 00 3020010db8000c'
 const MP_OVER_IPV6 = '800e1900010110 20010db8000900000000000000000002 00 18c00002'
@@ -85,7 +85,7 @@ function mutated(random: () => number): Uint8Array {
   return framed(original[18] ?? 2, body, random)
 }
 
-/** An UPDATE of three fields that end where they say, made of whole attributes and prefixes for the most part. */
+/** Returns an UPDATE with consistent length fields that consists mostly of complete attributes and prefixes. */
 function assembled(random: () => number): Uint8Array {
   const below = (limit: number): number => Math.floor(random() * limit)
   const some = (list: readonly Uint8Array[], most: number): Uint8Array =>
@@ -104,13 +104,13 @@ function framed(type: number, body: Uint8Array, random: () => number): Uint8Arra
   return random() < 0.05 ? bytes.subarray(0, Math.floor(random() * bytes.length)) : bytes
 }
 
-/** What is said about an answer; all that a session relies on is checked. */
+/** Checks every invariant of a decode result on which a session relies, and returns a label for the outcome. */
 function judge(answer: Message | Malformed, dialect: Dialect): string {
   if ('malformed' in answer) {
     const { code, subcode, data, why } = answer.malformed
     assert([1, 2, 3, 7].includes(code) && subcode <= 11 && why !== '')
     const reply = encode({ type: 'notification', code, subcode, data, reason: '' }, dialect)
-    assert(!('malformed' in decode(reply, dialect)), 'what a peer is told is a message')
+    assert(!('malformed' in decode(reply, dialect)), 'the NOTIFICATION for the peer must be a valid message')
     return `${code}/${subcode}`
   }
   if (answer.type === 'update') checkUpdate(answer, dialect)
@@ -142,7 +142,10 @@ function isCanonical({ family, first, prefixBits }: Cidr): boolean {
   )
 }
 
-/** What is written is a message, and says the same each time it is read; an old speaker's confederations may get lost. */
+/**
+ * Checks that the encoded message decodes again and that re-encoding is stable. With 2-octet AS numbers, confederation
+ * segments may be lost.
+ */
 function checkWritten(message: Message, { fourOctetAs, families }: Dialect): void {
   const dialect = { ...LONG, fourOctetAs, families }
   const written = encode(message, dialect)
@@ -170,7 +173,7 @@ function inPieces(bytes: Uint8Array, maxBytes: number, random: () => number): st
 setFlagsFromString('--expose-gc')
 const collect: unknown = runInNewContext('gc')
 
-/** What is still in use. */
+/** Returns the memory in use after a garbage collection, in bytes. */
 function heapBytes(): number {
   assert(typeof collect === 'function')
   collect()
@@ -178,7 +181,7 @@ function heapBytes(): number {
   return heapUsed + arrayBuffers
 }
 
-test(`mutated messages, seed ${SEED}, ${SECONDS} s`, (context) => {
+test(`the BGP codec keeps its invariants and its time and memory limits for mutated messages (seed ${SEED}, ${SECONDS} s)`, (context) => {
   const random = randomOf(SEED)
   const stopAt = performance.now() + SECONDS * 1000
   const before = heapBytes()
@@ -209,25 +212,28 @@ test(`mutated messages, seed ${SEED}, ${SECONDS} s`, (context) => {
   assert.deepEqual(
     [...wanted, ...treatments].filter((outcome) => !seen.has(outcome)),
     [],
-    'all sorts of answers',
+    'every kind of outcome must occur at least once',
   )
-  assert(heapBytes() - before < HEAP_GROWTH_BYTES, 'memory grows')
+  assert(heapBytes() - before < HEAP_GROWTH_BYTES, 'memory usage grew beyond the limit')
 })
 
-/** The most that the longest message can hold of each thing; the work must stay that of one look at each byte. */
+/**
+ * Payload size of the largest message. The cases below fill it with one kind of element, and decoding must remain
+ * linear.
+ */
 const room = LONGEST - 23
 const repeated = (hex: string, bytes: number): string => hex.repeat(Math.floor(bytes / (hex.length / 2)))
 const attribute = (head: string, value: string): string =>
   `${head}${(value.length / 2).toString(16).padStart(4, '0')}${value}`
 const DENSE: [string, string, string][] = [
   ['default routes', '40010100 400200 400304 0a090002', repeated('00', room - 40)],
-  ['attributes of nothing', repeated('c06300', room), ''],
+  ['empty attributes', repeated('c06300', room), ''],
   [
-    'different attributes',
+    'distinct attributes',
     Array.from({ length: 200 }, (_, code) => attribute(`d0${(40 + code).toString(16)}`, '00'.repeat(300))).join(''),
     '',
   ],
-  ['segments of one AS number', attribute('5002', repeated('02010000fbf6', room - 10)), ''],
+  ['AS_PATH segments with one AS number each', attribute('5002', repeated('02010000fbf6', room - 10)), ''],
   [
     'communities',
     `40010100 400200 400304 0a090002 ${attribute('d008', repeated('0001fff1ffff0000', room - 40))}`,
@@ -241,7 +247,7 @@ const DENSE: [string, string, string][] = [
   ['IPv6 prefixes', attribute('900e', `00020110${'20'.repeat(16)}00${repeated('80'.padEnd(34, '1'), room - 40)}`), ''],
 ]
 for (const [what, attributes, reached] of DENSE) {
-  test(`a message full of ${what} is read in proportion`, () => {
+  test(`the BGP decoder reads a maximum-size UPDATE full of ${what} within the CPU time limit`, () => {
     const [path, nlri] = [fromHex(attributes), fromHex(reached)]
     const body = Buffer.concat([Uint8Array.of(0, 0, path.length >> 8, path.length & 255), path, nlri])
     const bytes = messageAround(2, body)
@@ -253,7 +259,7 @@ for (const [what, attributes, reached] of DENSE) {
   })
 }
 
-test('a stream of single bytes is cut in proportion', () => {
+test('BgpMessageFramer frames a stream that arrives byte by byte within the CPU time limit', () => {
   const framer = new Framer()
   const bytes = messageAround(2, new Uint8Array(LONGEST - 19))
   const start = workMs()
@@ -268,7 +274,7 @@ test('a stream of single bytes is cut in proportion', () => {
   assert(workMs() - start < SLACK_MS)
 })
 
-test('100,000 prefixes with 10 sets of attributes are packed in proportion', (context) => {
+test('the BGP encoder packs 100,000 prefixes with 10 attribute sets within 1 s and with under 2 % overhead', (context) => {
   const nextHop = parseIp('10.9.0.2')
   assert(nextHop)
   const prefixes = Array.from(

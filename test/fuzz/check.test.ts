@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `metallb check` on files from hostile hands: whatever the bytes are, it ends with 0 or 1, within bounds of time, and
- * every format stays what it is. Through the function behind the command, so that nothing between bytes and text is
- * left out. Mutations are seeded: FUZZ_SEED and FUZZ_SECONDS repeat or prolong a run.
+ * Fuzzes `metallb check` with untrusted files. For any input it must exit with 0 or 1 within a time limit, and every
+ * output format must stay well-formed. The test calls the command's entry function, so that decoding from bytes is
+ * covered too. FUZZ_SEED reproduces a run and FUZZ_SECONDS extends it.
  */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -17,13 +17,13 @@ import { workInMb, workMs } from './work.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)
-/** Also on a busy machine: a fuzzer that hardly runs finds nothing. */
+/** Minimum number of runs even on a busy machine, because a fuzzer that barely runs finds nothing. */
 const LEAST_RUNS = 100
 const MS_PER_MB = 2000
 const SLACK_MS = 500
 const MB_FOR_A_MB = 3
 
-// As the command does first.
+// The command does this at startup too.
 copyEnvironment()
 
 const directory = mkdtempSync(join(tmpdir(), 'metallb-fuzz-'))
@@ -46,22 +46,26 @@ async function checkBytes(bytes: Uint8Array, output: Output): Promise<{ text: st
   return await check([file], { ...OPTIONS, output })
 }
 
-/** What must hold of every answer. */
+/** Asserts the invariants that hold for every result of `metallb check`. */
 function judge(output: Output, { text, status }: { text: string; status: number }): void {
   assert(status === 0 || status === 1)
-  assert.equal(({} as { polluted?: unknown }).polluted, undefined, 'no prototype is touched')
+  assert.equal(({} as { polluted?: unknown }).polluted, undefined, 'Object.prototype must not be polluted')
   assert.doesNotMatch(text, /\[object|\bat .*\.ts:\d+/)
   if (output === 'json' || output === 'sarif') {
     JSON.parse(text)
     return
   }
   // oxlint-disable-next-line no-control-regex
-  assert.doesNotMatch(text, /[\u0000-\u0009\u000b-\u001f\u007f-\u009f\u202a-\u202e]/, 'nothing acts on a terminal')
+  assert.doesNotMatch(
+    text,
+    /[\u0000-\u0009\u000b-\u001f\u007f-\u009f\u202a-\u202e]/,
+    'the output must not contain terminal control characters',
+  )
   if (output === 'github') assert.match(text, /^(?:::(?:error|warning) [^\n]*::[^\n]*\n)*$/)
   else assert.match(text, /(?:problems|errors?|warnings?) in \d+ objects?(?:; .* passed over)?\n$/)
 }
 
-test(`mutated files, seed ${SEED}, ${SECONDS} s`, async (context) => {
+test(`metallb check exits with 0 or 1 and prints well-formed output for mutated files (seed ${SEED}, ${SECONDS} s)`, async (context) => {
   const random = randomOf(SEED)
   const stopAt = performance.now() + SECONDS * 1000
   let run = 0
@@ -96,7 +100,7 @@ const many = (make: (index: number) => string): ((length: number) => string) => 
   }
 }
 
-/** What makes rules look at everything with everything, as text of about a given length. */
+/** Generators for manifests of about a given length that could make a validation rule take quadratic time. */
 const LARGE: readonly (readonly [string, (length: number) => string])[] = [
   ['unknown fields', (length) => SERVICE + many((index) => `  loadBalancerI${index}: 1\n`)(length)],
   ['ports', (length) => `${SERVICE}  ports:\n${many(() => '  - {port: 80}\n')(length)}`],
@@ -136,20 +140,20 @@ const LARGE: readonly (readonly [string, (length: number) => string])[] = [
     ),
   ],
   [
-    'Services for one address',
+    'Services that request the same address',
     many(
       (index) =>
         `---\napiVersion: v1\nkind: Service\nmetadata: {name: s${index}}\nspec: {type: LoadBalancer, loadBalancerIP: 10.0.0.1, ports: [{port: 80}]}\n`,
     ),
   ],
   [
-    'one line',
+    'single-line JSON',
     (length) =>
       `{"apiVersion":"v1","kind":"List","items":[${many(() => '{"apiVersion":"v1","kind":"Service","metadata":{}},')(length)}{}]}`,
   ],
 ]
 for (const [name, make] of LARGE) {
-  test(`half a MB of ${name} is as much work as ${MB_FOR_A_MB / 2} MB of Services at most`, async () => {
+  test(`metallb check needs no more CPU time for 0.5 MB of ${name} than parsing ${MB_FOR_A_MB / 2} MB of ordinary Services`, async () => {
     const bytes = Buffer.from(make(2 ** 19))
     const mb = await workInMb(MB_FOR_A_MB / 2, async () => judge('text', await checkBytes(bytes, 'text')))
     assert(mb <= MB_FOR_A_MB / 2, `${mb.toFixed(1)} MB`)
@@ -157,7 +161,7 @@ for (const [name, make] of LARGE) {
 }
 
 for (const [name, make] of DENSE) {
-  test(`a MB of ${name} is as much work as ${MB_FOR_A_MB} MB of Services at most`, async () => {
+  test(`metallb check needs no more CPU time for 1 MB of the pattern ${name} than parsing ${MB_FOR_A_MB} MB of ordinary Services`, async () => {
     const bytes = Buffer.from(make(2 ** 20))
     const mb = await workInMb(MB_FOR_A_MB, async () => judge('text', await checkBytes(bytes, 'text')))
     assert(mb <= MB_FOR_A_MB, `${mb.toFixed(1)} MB`)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the program `connections` reads, under libFuzzer and AddressSanitizer. */
+/** Fuzzes the input parsers of the connection forwarding agent with libFuzzer and AddressSanitizer. */
 import {
   encodeDelete,
   encodeIcmpPut,
@@ -18,7 +18,7 @@ const COMMIT = encodeOrder('commit')
 fuzzParser(
   'connections',
   [
-    ['an entry comes and goes', seed(put('ipv6', 80), COMMIT, encodeDelete(put('ipv6', 80)), COMMIT)],
+    ['an entry that is added and deleted', seed(put('ipv6', 80), COMMIT, encodeDelete(put('ipv6', 80)), COMMIT)],
     ['a list that is too long', seed(...[0, 1, 2, 3].map((port) => put('ipv4', port)), COMMIT, encodeOrder('remove'))],
     ['ICMP errors', seed(encodeIcmpPut({ family: 'ipv4', bits: 80n }, [{ family: 'ipv4', bits: 2n }]), COMMIT)],
     ['an interface', seed(encodeLinkPut({ family: 'ipv4', bits: 80n }, { name: 'eth0', role: 'transit' }), COMMIT)],

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Text that is as expensive to read as its length allows, for programs that read files from hostile hands. */
+/**
+ * Generates YAML that is as expensive to parse as its length allows, for testing commands that read untrusted files.
+ */
 
 const SERVICE = 'apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec:\n  type: LoadBalancer\n  loadBalancerIP: x\n'
 
@@ -16,14 +18,14 @@ const FLOW: readonly Row[] = ['a,', '[1],', '[],', '{},', '{a: 1},', '"",', ',',
   (piece): Row => ['[', piece, ']'],
 )
 
-/** Errors of an object that are found after reading, in a document that is expensive to read again. */
+/** Objects whose errors are found only after parsing, in documents that are expensive to parse a second time. */
 const ABOUT_OBJECTS: readonly Row[] = [
   [`${SERVICE}  x: [1`, ',[1]    ', ']\n'],
   [`${SERVICE}  ports:\n`, '  - port: 80\n', ''],
   ['', `---\n${SERVICE}  x: [1${',[1]    '.repeat(1000)}]\n`, ''],
 ]
 
-/** What it is, and text of it of about a given length. */
+/** Pairs of a description and a function that generates worst-case YAML of about a given length. */
 export const DENSE: readonly (readonly [string, (length: number) => string])[] = [
   ...ROWS,
   ...FLOW,

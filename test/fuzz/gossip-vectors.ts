@@ -1,19 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Bytes of the real memberlist. Those marked `v0.5.1` were written by the functions of hashicorp/memberlist v0.5.1
- * themselves (go-msgpack v2.1.1). The captured ones are from loopback in a network namespace with three agents of
- * Debian's serf 0.8.2 (memberlist with go-msgpack 0.5) that join, lose one by kill -9, and see another leave.
+ * Test vectors from hashicorp/memberlist. Those marked `v0.5.1` were encoded by the functions of memberlist v0.5.1
+ * (go-msgpack v2.1.1). The captured ones come from three agents of Debian's serf 0.8.2 (memberlist with go-msgpack 0.5)
+ * on loopback in a network namespace: they join, one is killed with kill -9, and another leaves.
  */
 
 type Vector = readonly [name: string, hex: string]
 
-/** As `serf agent` was given it: AAECAwQFBgcICQoLDA0ODw==. */
+/** Encryption key of the captured vectors. It was passed to `serf agent` as AAECAwQFBgcICQoLDA0ODw==. */
 export const SERF_KEY = '000102030405060708090a0b0c0d0e0f'
-/** Of the encrypted vectors of v0.5.1: packets, by the length of the key, and streams. Their label is `blue`. */
+/**
+ * Bytes that are repeated to form the keys of the encrypted v0.5.1 packets (for each key length) and streams. Their
+ * label is `blue`.
+ */
 export const PACKET_KEY_BYTE = 0x42
 export const STREAM_KEY_BYTE = 0x07
 
-/** v0.5.1: one message each, with its type byte. */
+/** Single memberlist messages encoded by v0.5.1, each with its type byte. */
 export const MESSAGES: readonly Vector[] = [
   [
     'ping',
@@ -60,7 +63,7 @@ export const MESSAGES: readonly Vector[] = [
   ],
 ]
 
-/** Captured: datagrams as they came. */
+/** Unencrypted memberlist UDP packets captured from serf. */
 export const PACKETS: readonly Vector[] = [
   [
     'ping',
@@ -115,7 +118,7 @@ export const PACKETS: readonly Vector[] = [
   ],
 ]
 
-/** Captured: the same with a key of 16 bytes. */
+/** Memberlist UDP packets captured from serf, encrypted with a 16-byte key. */
 export const ENCRYPTED_PACKETS: readonly Vector[] = [
   [
     'ping',
@@ -144,7 +147,10 @@ export const ENCRYPTED_PACKETS: readonly Vector[] = [
   ],
 ]
 
-/** v0.5.1: `ping` of `MESSAGES` with the label `blue`: bare, and encrypted by version and length of key. */
+/**
+ * The `ping` of `MESSAGES` with the label `blue`, encoded by v0.5.1: unencrypted, and for each encryption version and
+ * key length.
+ */
 export const LABELLED_PACKETS: readonly Vector[] = [
   [
     'bare',
@@ -176,7 +182,7 @@ export const LABELLED_PACKETS: readonly Vector[] = [
   ],
 ]
 
-/** Captured: each side of joins. */
+/** Both directions of the push/pull TCP streams of joins, captured from serf. */
 export const STREAMS: readonly Vector[] = [
   [
     'asks, 0',
@@ -196,7 +202,7 @@ export const STREAMS: readonly Vector[] = [
   ],
 ]
 
-/** Captured: the same with a key. */
+/** Both directions of an encrypted push/pull TCP stream of a join, captured from serf. */
 export const ENCRYPTED_STREAMS: readonly Vector[] = [
   [
     'asks, 0',
@@ -208,7 +214,10 @@ export const ENCRYPTED_STREAMS: readonly Vector[] = [
   ],
 ]
 
-/** v0.5.1: `push/pull of three` of `MESSAGES`, compressed; user messages of 5 and 200 bytes, bare. */
+/**
+ * Streams encoded by v0.5.1: the compressed `push/pull of three` of `MESSAGES`, and uncompressed user messages of 5 and
+ * 200 bytes.
+ */
 export const COMPRESSED_STREAMS: readonly Vector[] = [
   [
     'push/pull',
@@ -221,7 +230,9 @@ export const COMPRESSED_STREAMS: readonly Vector[] = [
   ],
 ]
 
-/** v0.5.1: the compressed push/pull above in an encrypted frame, without the label header. */
+/**
+ * The compressed push/pull of `COMPRESSED_STREAMS` in an encrypted frame, encoded by v0.5.1, without the label header.
+ */
 export const ENCRYPTED_FRAMES: readonly Vector[] = [
   [
     'protocol 1, label none',
@@ -241,7 +252,10 @@ export const ENCRYPTED_FRAMES: readonly Vector[] = [
   ],
 ]
 
-/** Go compress/lzw, least significant bit first, 8 bits: nothing, one byte, 100 times `a`, all bytes. */
+/**
+ * Output of Go's compress/lzw (LSB first, 8-bit literals) for empty input, one byte, 100 times `a`, and all byte
+ * values.
+ */
 export const LZW: readonly Vector[] = [
   ['nothing', '000302'],
   ['one byte', '00c30404'],
@@ -252,7 +266,10 @@ export const LZW: readonly Vector[] = [
   ],
 ]
 
-/** Go: [bytes of input, modulus, compressed bytes, first 8 bytes of the SHA-256 of those]; the input as `lcgBytes` makes it. */
+/**
+ * Results of Go's compress/lzw for inputs from `lcgBytes`: input length, modulus, compressed length, and the first 8
+ * bytes of the output's SHA-256.
+ */
 export const LZW_DIGESTS: readonly (readonly [count: number, modulus: number, bytes: number, digest: string])[] = [
   [254, 256, 287, '7d793ad806fb0209'],
   [255, 256, 288, '827d5fbc84fd6cdc'],
@@ -271,7 +288,10 @@ export const LZW_DIGESTS: readonly (readonly [count: number, modulus: number, by
   [300000, 3, 71085, 'b905e5c9ebe183ff'],
 ]
 
-/** The upper bytes of a linear congruential sequence (1664525, 1013904223, seed 1), each modulo `modulus`. */
+/**
+ * Returns the high bytes of a linear congruential sequence (multiplier 1664525, increment 1013904223, seed 1), each
+ * modulo `modulus`.
+ */
 export function lcgBytes(count: number, modulus: number): Uint8Array {
   let state = 1
   return Uint8Array.from({ length: count }, () => {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Datagrams and streams of a ring from hostile hands: seeded mutations of what the real memberlist sends, in the clear,
- * wrapped anew after the change, and encrypted by somebody who has the key. Nothing may be thrown, the work must stay
- * in proportion, what comes out must survive being sent, and memory must not grow. FUZZ_SEED and FUZZ_SECONDS repeat or
- * prolong a run.
+ * Fuzzes the gossip decoders with seeded mutations of packets and streams from hashicorp/memberlist: as they are,
+ * re-wrapped after the mutation, and encrypted with the valid key. The decoders must not throw, CPU time must be linear
+ * in the input size, decoded messages must round-trip, and memory must not grow. FUZZ_SEED reproduces a run and
+ * FUZZ_SECONDS extends it.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -30,7 +30,7 @@ import { workMs } from './work.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)
-/** Also on a busy machine: a fuzzer that hardly runs finds nothing. */
+/** Minimum number of runs even on a busy machine, because a fuzzer that barely runs finds nothing. */
 const LEAST_RUNS = 1000
 const MS_PER_MB = 2000
 const SLACK_MS = 500
@@ -80,7 +80,7 @@ function mutated(random: () => number): Uint8Array {
   return bytes
 }
 
-/** As it is, or wrapped as those who have the key, the label and a compressor can. */
+/** Returns the bytes unchanged, or compressed, labelled and encrypted as an attacker with the key could send them. */
 function wrapped(bytes: Uint8Array, envelope: Envelope, random: () => number): Uint8Array {
   if (bytes.length === 0 || random() < 0.4) return bytes
   if (random() < 0.3) return sealStream(bytes, envelope)
@@ -95,7 +95,7 @@ function judge(message: GossipMessage | MalformedGossip): void {
     return
   }
   if (message.type === 'pushPull') assert(message.nodes.length <= MAX_REMOTE_STATES)
-  assert.deepEqual(decodeMessage(encodeMessage(message)), message, 'what is taken can be passed on')
+  assert.deepEqual(decodeMessage(encodeMessage(message)), message, 'an accepted message must round-trip')
 }
 
 function inPieces(bytes: Uint8Array, envelope: Envelope, random: () => number): GossipMessage | MalformedGossip | null {
@@ -114,7 +114,7 @@ function judgeAll(bytes: Uint8Array, envelope: Envelope, random: () => number): 
   else for (const message of messages) judge(message)
   const whole = new StreamReader(envelope, { maxBytes: STREAM_BYTES }).push(bytes)
   if (whole !== null) judge(whole)
-  assert.deepEqual(inPieces(bytes, envelope, random), whole, 'the same in pieces')
+  assert.deepEqual(inPieces(bytes, envelope, random), whole, 'the result must not depend on how the stream is split')
   judge(decodeMessage(bytes))
   const plain = decompress(bytes, STREAM_BYTES)
   if (plain instanceof Uint8Array) assert.deepEqual(decompress(compress(plain), STREAM_BYTES), plain)
@@ -123,7 +123,7 @@ function judgeAll(bytes: Uint8Array, envelope: Envelope, random: () => number): 
 setFlagsFromString('--expose-gc')
 const collect: unknown = runInNewContext('gc')
 
-/** What is still in use. */
+/** Returns the memory in use after a garbage collection, in bytes. */
 function heapBytes(): number {
   assert(typeof collect === 'function')
   collect()
@@ -131,7 +131,7 @@ function heapBytes(): number {
   return heapUsed + arrayBuffers
 }
 
-test(`mutated datagrams and streams, seed ${SEED}, ${SECONDS} s`, (context) => {
+test(`the gossip decoders keep their invariants and their time and memory limits for mutated packets and streams (seed ${SEED}, ${SECONDS} s)`, (context) => {
   const random = randomOf(SEED)
   const stopAt = performance.now() + SECONDS * 1000
   const before = heapBytes()
@@ -150,12 +150,12 @@ test(`mutated datagrams and streams, seed ${SEED}, ${SECONDS} s`, (context) => {
     }
     if (!('malformed' in openPacket(bytes, envelope))) taken++
   }
-  context.diagnostic(`${run} inputs, ${taken} of them datagrams that are taken`)
-  assert(taken > run / 50, 'one that only makes garbage finds little')
-  assert(heapBytes() - before < HEAP_GROWTH_BYTES, 'memory grows')
+  context.diagnostic(`${run} inputs, ${taken} of them accepted as packets`)
+  assert(taken > run / 50, 'too few inputs were valid for a meaningful run')
+  assert(heapBytes() - before < HEAP_GROWTH_BYTES, 'memory usage grew beyond the limit')
 })
 
-/** What Go makes of so many zeros, without having them. */
+/** Returns what Go's compress/lzw produces for `zeros` zero bytes, without allocating them. */
 function zeroBomb(zeros: number): Uint8Array {
   const bytes: number[] = []
   let [bits, bitCount, width, newest, written] = [0, 0, 9, 257, 0]
@@ -180,7 +180,7 @@ function zeroBomb(zeros: number): Uint8Array {
   return Uint8Array.from([...bytes, bits & 0xff])
 }
 
-test('LZW bomb of 198 KB: work and memory end at the limit', () => {
+test('decompressLzw stops a 198 KB decompression bomb at the size limit with bounded time and memory', () => {
   const bomb = zeroBomb(2 ** 28)
   assert(Math.abs(bomb.length - 198_106) < 10, `${bomb.length} bytes`)
   const before = process.memoryUsage().arrayBuffers

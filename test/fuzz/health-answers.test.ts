@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Answers of hostile servers to health checks: seeded changes of good ones, cut anywhere. FUZZ_RUNS makes it longer. */
+/**
+ * Fuzzes the HTTP response parser of health checks with seeded mutations of valid responses, split at random points.
+ * FUZZ_RUNS extends the run.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { AnswerHead } from '../../src/health/probe.ts'
@@ -50,7 +53,7 @@ function readInParts(bytes: Uint8Array, random: () => number): Outcome {
   return null
 }
 
-test(`${RUNS} changed answers: the verdict is the same however they are cut, and 200 only if that was said`, () => {
+test(`HttpStatusParser gives the same result for any split of ${RUNS} mutated responses, and 200 only for a 200 status line`, () => {
   const random = randomOf(2616)
   const seen = new Set<Outcome>()
   for (let run = 0; run < RUNS; run++) {
@@ -61,12 +64,13 @@ test(`${RUNS} changed answers: the verdict is the same however they are cut, and
     if (outcome === 200) assert.match(text, /(?:^|\n)HTTP\/1\.\d 200(?=[ \r\n])[^]*\n\r*\n/)
     seen.add(outcome)
   }
-  for (const outcome of [200, 503, 'notHttp', 'tooLarge', null] as const) assert(seen.has(outcome), `no ${outcome}`)
+  for (const outcome of [200, 503, 'notHttp', 'tooLarge', null] as const)
+    assert(seen.has(outcome), `the outcome ${outcome} never occurred`)
 })
 
-test('an answer without end is given up after 16 KiB', () => {
+test('HttpStatusParser rejects a response with endless headers after 16 KiB', () => {
   const endless = Buffer.from(`HTTP/1.1 200 OK\r\n${'A: b\r\n'.repeat(2 ** 20)}`)
   const startedMs = workMs()
   for (let run = 0; run < 200; run++) assert.equal(new AnswerHead().read(endless), 'tooLarge')
-  assert.ok(workMs() - startedMs < 2000, '10 ms for each')
+  assert.ok(workMs() - startedMs < 2000, 'each response must take less than 10 ms')
 })

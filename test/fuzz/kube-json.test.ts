@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lists and watches of the API server from hostile hands: seeded mutations of good answers, cut anywhere. Scanner and
- * JSON.parse must agree, what comes out must be trimmed without harm, only a Fault may come out otherwise, and the work
- * stays in proportion. FUZZ_SEED and FUZZ_SECONDS repeat or prolong a run.
+ * Fuzzes the parsers for list and watch responses with seeded mutations of valid responses, split at random points. The
+ * scanner must agree with JSON.parse, the cache transforms must accept its output, the only exception allowed is an
+ * OperationalError, and CPU time must be linear in the input size. FUZZ_SEED reproduces a run and FUZZ_SECONDS extends
+ * it.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -16,7 +17,7 @@ import { workMs } from './work.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)
-/** Also on a busy machine: a fuzzer that hardly runs finds nothing. */
+/** Minimum number of runs even on a busy machine, because a fuzzer that barely runs finds nothing. */
 const LEAST_RUNS = 1000
 const MS_PER_MB = 2000
 const SLACK_MS = 500
@@ -88,7 +89,7 @@ function inPieces(bytes: Buffer, random: () => number): Buffer[] {
   return pieces
 }
 
-/** What was read; null where a Fault came out. */
+/** Returns the result of `read`, or null if it throws an OperationalError. Any other exception fails the test. */
 function faultless<T>(read: () => T): T | null {
   try {
     return read()
@@ -116,8 +117,11 @@ function judge(bytes: Buffer, pieces: readonly Buffer[]): void {
   })
   if (items) {
     const whole = byJsonParse(bytes)
-    assert(typeof whole === 'object' && whole !== null && 'items' in whole, 'what is taken for a list is one')
-    assert(isDeepStrictEqual(whole.items ?? [], items), 'and has these items')
+    assert(
+      typeof whole === 'object' && whole !== null && 'items' in whole,
+      'input that the scanner accepts must be a JSON list object',
+    )
+    assert(isDeepStrictEqual(whole.items ?? [], items), "the scanner's items must equal those of JSON.parse")
   }
   const lines = new LineScanner()
   const fed = pieces.flatMap((piece) => faultless(() => lines.feed(piece)) ?? [])
@@ -131,7 +135,7 @@ function judge(bytes: Buffer, pieces: readonly Buffer[]): void {
   assert.equal(({} as { polluted?: unknown }).polluted, undefined)
 }
 
-test(`mutated lists and watches, seed ${SEED}, ${SECONDS} s`, (context) => {
+test(`the list and watch scanners agree with JSON.parse or throw an OperationalError for mutated responses (seed ${SEED}, ${SECONDS} s)`, (context) => {
   const random = randomOf(SEED)
   const stopAt = performance.now() + SECONDS * 1000
   let run = 0

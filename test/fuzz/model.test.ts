@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Whatever stands in an API server, controller and speaker go on: an object that makes no sense is a problem that names
- * its field, holds the configuration back, and takes nothing from anybody. Objects take the way of the daemons, from the
- * trimmer to the loops. FUZZ_SEED and FUZZ_RUNS repeat or prolong the random part.
+ * Checks that the controller and the speaker keep running whatever the API server stores. An invalid object must yield
+ * a problem that names its field, leave the last valid configuration in use, and not affect other Services' addresses.
+ * Objects follow the same path as in the daemons, from the cache transform to the reconcile loops. FUZZ_SEED reproduces
+ * the random part and FUZZ_RUNS extends it.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -40,7 +41,7 @@ const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const RUNS = Number(process.env['FUZZ_RUNS'] ?? 100)
 const MS_PER_MB = 2000
 const SLACK_MS = 500
-/** Of a sentence for people, in a log line, a condition or an event. */
+/** Maximum length of a human-readable message in a log line, condition or event. */
 const LONGEST_MESSAGE = 1000
 
 const trimmers = new Map(WORLD.map(({ resource }) => [resource, new Trimmer(resource)]))
@@ -52,13 +53,13 @@ const clock = { ...systemClock, after: (_delayMs: number, fire: () => void) => s
 
 const HISTORY = new History({ program: 'controller', directory: { usable: false, path: '', why: 'of a test' }, clock })
 
-/** A bug in a loop ends a daemon; here it has to end the run. */
+/** A bug in a reconcile loop would crash a daemon. Here it must fail the test. */
 const bug = new Promise<never>((_, reject) => {
   process.once('uncaughtExceptionMonitor', reject)
 })
 bug.catch(() => undefined)
 
-/** Both daemons on one API. */
+/** A controller and a speaker that share one in-memory API. */
 class Cluster {
   readonly api = new MemoryObjects({ versioned: true })
   readonly controller: Controller
@@ -109,7 +110,7 @@ class Cluster {
     if (object?.kind === 'ServiceBGPStatus') readStatus(BGP_STATUS, object)
   }
 
-  /** All problems that the daemons have with what stands there. */
+  /** Returns all configuration problems that the controller reports for the stored objects. */
   problems(): readonly Problem[] {
     const { configuration } = this.controller.view
     const documents = controllerDocuments({
@@ -123,12 +124,12 @@ class Cluster {
     return configuration.problems
   }
 
-  /** There are no valid pools, and there were none. */
+  /** True if there has never been a valid pool configuration. */
   get hasNoPools(): boolean {
     return this.controller.view.configuration.model === null
   }
 
-  /** What each Service holds by its status, and what the speaker does for it. */
+  /** Returns, for each Service, the addresses in its status and the addresses in the speaker's L2 decision. */
   holdings(): ReadonlyMap<string, string> {
     const decisions = new Map(this.speaker.view.decisions('layer2'))
     return new Map(
@@ -146,7 +147,7 @@ const CODES: ReadonlySet<string> = new Set([...MODEL_CODES, ...SCHEMA_CODES])
 
 function checkSentences(problems: readonly Problem[]): void {
   for (const { code, field, message } of problems) {
-    if (code === HELD_BACK) continue // says what an error does, beside it
+    if (code === HELD_BACK) continue // This entry accompanies an error and only describes its effect.
     assert(CODES.has(code), code)
     assert(field !== '' || /more problems/.test(message), `no field: ${message}`)
     assert(message.length <= LONGEST_MESSAGE, `${message.length} characters: ${message.slice(0, 200)}`)
@@ -176,7 +177,10 @@ const asObject = (status: object): KubeObject => ({
 
 const sizeOf = (value: unknown): number => JSON.stringify(value)?.length ?? 0
 
-/** The first part of a problem's field is where the value was exchanged, or above it. */
+/**
+ * Reports whether a problem's field and the path of the replaced value agree in their first two segments, or the field
+ * is a parent.
+ */
 function names(field: string, path: Path): boolean {
   const first = path.slice(0, 2).join('.')
   return field.startsWith(first) || first.startsWith(field)
@@ -184,10 +188,10 @@ function names(field: string, path: Path): boolean {
 
 const UNREAD: ReadonlySet<string> = new Set(['metadata', 'status', 'data'])
 
-/** Another's use of the core and its caches makes the same work cost twice or more, for moments. */
+/** Other processes that share the core and its caches can temporarily double the CPU time of the same work. */
 const MEASUREMENTS = 5
 
-/** Puts an object, and asserts how much work that is. The first measurement within the bound will do. */
+/** Stores an object and asserts that processing it stays within the CPU time limit in at least one attempt. */
 async function putWithin(cluster: Cluster, bad: Stored, good: Stored, boundMs: number): Promise<void> {
   let leastMs = Number.POSITIVE_INFINITY
   for (let measured = 0; measured < MEASUREMENTS && leastMs > boundMs; measured++) {
@@ -201,10 +205,13 @@ async function putWithin(cluster: Cluster, bad: Stored, good: Stored, boundMs: n
     await cluster.settled()
     leastMs = Math.min(leastMs, workMs() - startMs)
   }
-  assert(leastMs <= boundMs, `${Math.round(leastMs)} ms of work`)
+  assert(leastMs <= boundMs, `${Math.round(leastMs)} ms of CPU time`)
 }
 
-/** Exchanges one value, looks, and puts it right again. True: nothing is left of it. */
+/**
+ * Replaces one value, checks the effects, and restores the object. Returns true if the cluster is back in its original
+ * state.
+ */
 async function exchange(cluster: Cluster, good: Stored, path: Path, value: unknown): Promise<boolean> {
   const before = cluster.holdings()
   const bad = { ...good, raw: replaced(good.raw, path, value) }
@@ -221,7 +228,8 @@ async function exchange(cluster: Cluster, good: Stored, path: Path, value: unkno
     )
     assert(named.length > 0, `no problem names the field; there are ${JSON.stringify(errors)}`)
   }
-  // A selector above its limit is dropped unread (docs/limits.md), so the type of its values is never seen.
+  // A selector above its size limit is dropped without being parsed (docs/limits.md), so the type of its values is
+  // never checked.
   const isDropped =
     path[1] === 'selector' && path.length > 2 && (JSON.stringify(value)?.length ?? 0) > LIMITS['spec.selector'].chars
   if (good.resource === SERVICES && isOther && path[0] === 'spec' && !isDropped) {
@@ -230,26 +238,27 @@ async function exchange(cluster: Cluster, good: Stored, path: Path, value: unkno
       .filter(({ code }) => code === 'schema')
     assert(
       said.some(({ field }) => names(String(field), path)),
-      'nobody was told which field of the Service cannot be read',
+      'no log line names the invalid field of the Service',
     )
   }
   const after = cluster.holdings()
-  if (errors.length > 0) assert.deepEqual(after, before, 'an invalid configuration takes nothing from anybody')
+  if (errors.length > 0)
+    assert.deepEqual(after, before, "an invalid configuration must not change any Service's addresses")
   if (good.resource === SERVICES || good.resource === ENDPOINT_SLICES) {
     const own = good.resource === SERVICES ? `default/${String(at(good.raw, ['metadata', 'name']))}` : null
     for (const [key, holding] of before) {
       const isTouched = key === own || (own === null && keyOf(good).startsWith(`EndpointSlice/${key.split('/')[1]}`))
-      if (!isTouched) assert.equal(after.get(key), holding, `${key} has nothing to do with it`)
+      if (!isTouched) assert.equal(after.get(key), holding, `the unrelated Service ${key} must keep its addresses`)
     }
   }
-  assert.equal(Reflect.get({}, 'polluted'), undefined, 'no prototype is touched')
+  assert.equal(Reflect.get({}, 'polluted'), undefined, 'Object.prototype must not be polluted')
   cluster.put(good)
   await cluster.settled()
   return isDeepStrictEqual(cluster.holdings(), before) && cluster.problems().length === 0
 }
 
 for (const good of WORLD) {
-  test(`every value of ${keyOf(good)} exchanged`, async (context) => {
+  test(`the controller and the speaker tolerate an invalid value in every field of ${keyOf(good)}`, async (context) => {
     let count = 0
     let cluster = new Cluster(WORLD)
     await cluster.start()
@@ -264,7 +273,7 @@ for (const good of WORLD) {
         try {
           if (await exchange(cluster, good, path, value)) continue
         } catch (thrown) {
-          await cluster.stop() // else its timers keep this file alive, and nobody sees why it failed
+          await cluster.stop() // Otherwise its timers keep the test process alive and hide the failure.
           throw new Error(`${keyOf(good)} with ${what} at ${path.join('.')}`, { cause: thrown })
         }
         await cluster.stop()
@@ -272,12 +281,12 @@ for (const good of WORLD) {
         await cluster.start()
       }
     }
-    context.diagnostic(`${count} exchanges`)
+    context.diagnostic(`${count} substitutions`)
     await cluster.stop()
   })
 }
 
-/** An object of the world in which some values are others, or its sections are any JSON. */
+/** Generates copies of a valid object in which up to four values are replaced by invalid ones or by arbitrary JSON. */
 const twisted = (good: Stored): fc.Arbitrary<Stored> => {
   const paths = [...pathsIn(good.raw)]
   const value = fc.oneof(fc.constantFrom(...VALUES.map(([, each]) => each)), fc.jsonValue({ maxDepth: 4 }))
@@ -290,7 +299,7 @@ const twisted = (good: Stored): fc.Arbitrary<Stored> => {
 
 const ips = (holding: string | undefined) => JSON.parse(holding ?? '[]')[0]
 
-test(`daemons start beside objects that make no sense, seed ${SEED}`, async () => {
+test(`the controller and the speaker start with randomly corrupted objects and recover once they are fixed (seed ${SEED})`, async () => {
   const worlds = fc.tuple(...WORLD.map((good) => fc.oneof({ weight: 3, arbitrary: fc.constant(good) }, twisted(good))))
   const property = fc.asyncProperty(worlds, async (world) => {
     const cluster = new Cluster(world)
@@ -304,7 +313,8 @@ test(`daemons start beside objects that make no sense, seed ${SEED}`, async () =
     for (const good of WORLD) cluster.put(good)
     await cluster.settled()
     assert.deepEqual(cluster.problems(), [])
-    for (const [key, holding] of cluster.holdings()) assert.equal(ips(holding).length, 1, `${key} has an address again`)
+    for (const [key, holding] of cluster.holdings())
+      assert.equal(ips(holding).length, 1, `${key} must have an address again`)
     await cluster.stop()
   })
   await fc.assert(property, { numRuns: RUNS, seed: SEED, endOnFailure: false })

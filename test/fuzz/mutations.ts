@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Small worlds of manifests, and seeded changes of their bytes, for programs that read files from hostile hands. */
+/** Provides a corpus of small manifest sets and a seeded mutator, for fuzzing commands that read untrusted files. */
 
 const CORPUS: readonly string[] = [
   'apiVersion: v1\nkind: Service\nmetadata:\n  name: web\n  annotations:\n    metallb.universe.tf/loadBalancerIPs: 192.0.2.9\nspec:\n  type: LoadBalancer\n  loadBalancerIP: 192.0.2.7\n  healthCheckNodePort: 30000\n  ipFamilies: [IPv4, IPv6]\n  loadBalancerSourceRanges: [10.0.0.0/8]\n  ports:\n  - {name: a, port: 80, targetPort: 8080, nodePort: 30080}\n  - {name: b, port: 443, targetPort: https}\n',
@@ -43,7 +43,10 @@ const PIECES = [
   'x'.repeat(70),
 ]
 
-/** mulberry32: small, seeded, good enough to choose mutations. */
+/**
+ * Returns a seeded pseudo-random generator (mulberry32) for numbers in [0, 1), which is good enough for choosing
+ * mutations.
+ */
 export function randomOf(seed: number): () => number {
   let state = seed >>> 0
   return () => {
@@ -54,7 +57,10 @@ export function randomOf(seed: number): () => number {
   }
 }
 
-/** Mostly small changes: what stays valid gets furthest into the rules. */
+/**
+ * Returns a randomly mutated manifest from the corpus. Most mutations are small, because input that stays valid reaches
+ * the most validation rules.
+ */
 export function mutate(random: () => number): Buffer {
   const below = (limit: number): number => Math.floor(random() * limit)
   let bytes = Buffer.from(CORPUS[below(CORPUS.length)] ?? '')

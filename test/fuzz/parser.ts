@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A parser in C under libFuzzer and AddressSanitizer; needs clang. FUZZ_SECONDS makes it longer. */
+/** Runs a C parser under libFuzzer and AddressSanitizer. Requires clang. FUZZ_SECONDS extends the run. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -10,10 +10,13 @@ import { fromHex } from '../../src/lib/bytes.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 
-/** `sources` are what clang gets beside the target. */
+/** Options of a libFuzzer run. `sources` are the arguments that clang gets in addition to the fuzz target. */
 export type ParserPlan = Readonly<{ sources: readonly string[]; mostBytes: number; seconds: number }>
 
-/** Tests the target NAME.fuzz.c, from seeds: what each is, and its bytes in hexadecimal. By default of src/os/native/NAME.c. */
+/**
+ * Defines the tests for the fuzz target NAME.fuzz.c, which by default covers src/os/native/NAME.c. Each seed is a
+ * description and its bytes in hex.
+ */
 export function fuzzParser(
   name: string,
   seeds: readonly (readonly [string, string])[],
@@ -35,11 +38,13 @@ export function fuzzParser(
     try {
       execFileSync('clang', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', program], { cwd: ROOT })
     } catch (error) {
-      assert.fail(`clang is missing or cannot build it; install it with: apt-get install clang (${String(error)})`)
+      assert.fail(
+        `clang is missing or cannot build the fuzz target; install it with: apt-get install clang (${String(error)})`,
+      )
     }
   })
 
-  void test(`${name}.c: each seed, and each cut short at every byte, is survived`, () => {
+  void test(`the parser in ${name}.c survives every truncation of every fuzz seed`, () => {
     mkdirSync(corpus)
     for (const [seed, hex] of seeds) {
       const bytes = fromHex(hex)
@@ -50,17 +55,17 @@ export function fuzzParser(
     expectSurvival(program, directory, ['-runs=0', corpus])
   })
 
-  void test(`${name}.c: ${seconds} seconds of mutation find no crash, no bad read, no hang`, () => {
+  void test(`fuzzing ${name}.c for ${seconds} seconds finds no crash, invalid read or hang`, () => {
     const bounds = ['-timeout=60', '-rss_limit_mb=512', `-max_len=${plan.mostBytes}`]
     expectSurvival(program, directory, [`-max_total_time=${seconds}`, ...bounds, '-seed=826', corpus])
   })
 }
 
 function expectSurvival(program: string, directory: string, args: readonly string[]): void {
-  // Freed memory that AddressSanitizer holds back would count as growth.
+  // Limit AddressSanitizer's quarantine, because freed memory in it is included in the RSS limit.
   const env = { ...process.env, ASAN_OPTIONS: 'quarantine_size_mb=16' }
   const options = { encoding: 'utf8', maxBuffer: 1 << 26, env } as const
   const { status, signal, error, stderr } = spawnSync(program, [...args, `-artifact_prefix=${directory}/`], options)
   const ended = `status ${status}, signal ${signal}${error ? `, ${error.message}` : ''}`
-  assert.equal(status, 0, `the fuzzer ended with ${ended}:\n${stderr.slice(-4000)}`)
+  assert.equal(status, 0, `the fuzzer exited with ${ended}:\n${stderr.slice(-4000)}`)
 }

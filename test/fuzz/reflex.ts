@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A reflex with its thread under AddressSanitizer and ThreadSanitizer; needs clang. FUZZ_SECONDS makes it longer. */
+/**
+ * Runs a native fast path and its thread under AddressSanitizer and ThreadSanitizer. Requires clang. FUZZ_SECONDS
+ * extends the run.
+ */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
@@ -13,28 +16,38 @@ const SECONDS = process.env['FUZZ_SECONDS'] ?? '5'
 const SEED = '5881'
 
 export type ReflexPlan = Readonly<{
-  /** NAME.fuzz.c calls what JavaScript may call, and prints two counts of what came of it. */
+  /**
+   * Name of the fuzz target NAME.fuzz.c, which calls the functions that JavaScript may call and prints two activity
+   * counters.
+   */
   name: string
-  /** Its files below src/os/native/. */
+  /** Matches the fast path's source files in src/os/native/. */
   files: RegExp
-  /** Commands of `ip` that make its network, in a namespace of its own. */
+  /** `ip` commands that set up the network in a new network namespace. */
   network: readonly string[]
 }>
 
-/** Tests that calls in any order find nothing. */
+/** Defines tests that call the fast path's API in random order and expect no sanitizer report. */
 export function fuzzReflex({ name, files, network }: ReflexPlan): void {
   const directory = mkdtempSync(join(tmpdir(), `${name}-`))
   after(() => rmSync(directory, { recursive: true }))
   for (const sanitizers of ['address,undefined', 'thread']) {
-    void test(`${name}: ${SECONDS} seconds of calls in any order, with -fsanitize=${sanitizers}, find nothing`, () => {
+    void test(`${name} survives ${SECONDS} seconds of API calls in random order with -fsanitize=${sanitizers}`, () => {
       const program = join(directory, sanitizers)
       build(program, sanitizers, { name, files })
       const run = `printf '${network.join('\\n')}\\n' | ip -batch - && exec "$0" ${SECONDS} ${SEED}`
       const [command, args] = inNamespace(['sh', '-c', run, program])
       const { status, signal, stdout, stderr } = spawnSync(command, args, { encoding: 'utf8', maxBuffer: 1 << 26 })
-      assert.equal(status, 0, `it ended with status ${status}, signal ${signal}:\n${stderr.slice(0, 4000)}`)
+      assert.equal(
+        status,
+        0,
+        `the fuzz target exited with status ${status}, signal ${signal}:\n${stderr.slice(0, 4000)}`,
+      )
       const counts = stdout.trim().split(' ').map(Number)
-      assert.ok(counts.length === 2 && counts.every((count) => count > 100), `it hardly ran: ${stdout}`)
+      assert.ok(
+        counts.length === 2 && counts.every((count) => count > 100),
+        `the fuzz target did too little work: ${stdout}`,
+      )
     })
   }
 }
@@ -46,6 +59,8 @@ function build(program: string, sanitizers: string, { name, files }: Pick<Reflex
   try {
     execFileSync('clang', [...flags, '-fno-sanitize-recover=all', ...sources, '-o', program], { cwd: ROOT })
   } catch (error) {
-    assert.fail(`clang is missing or cannot build it; install it with: apt-get install clang (${String(error)})`)
+    assert.fail(
+      `clang is missing or cannot build the fuzz target; install it with: apt-get install clang (${String(error)})`,
+    )
   }
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Messages of hostile routers: seeded changes of good ones, given to the codec. FUZZ_RUNS makes it longer. */
+/**
+ * Fuzzes the codec for IPv6 router advertisements and solicitations with seeded mutations of valid messages. FUZZ_RUNS
+ * extends the run.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromHex } from '../../src/lib/bytes.ts'
@@ -13,7 +16,7 @@ import { randomOf } from './mutations.ts'
 import { workMs } from './work.ts'
 
 const RUNS = Number(process.env['FUZZ_RUNS'] ?? '60000')
-/** What a socket hands over at most. */
+/** Maximum size of a message that the socket delivers. */
 const LONGEST = 1500
 const MAC = '02:00:00:00:00:01'
 const MESSAGES: readonly RouterMessage[] = [
@@ -22,11 +25,13 @@ const MESSAGES: readonly RouterMessage[] = [
   { type: 'solicitation', linkLayer: MAC },
   { type: 'solicitation', linkLayer: null },
 ]
-/** An MTU, a prefix, servers of names: options of real routers. */
+/** Options that real routers send: MTU, prefix information and recursive DNS server. */
 const OPTIONS = fromHex(`0501 0000000005dc 0304 40c0 ${'00'.repeat(28)} 1903 0000 0000003c ${'20'.repeat(16)}`)
 const SOURCES = ['fe80::1', 'fe80::1', 'fe80::1', '::', '2001:db8::1', 'fe8::1', '192.0.2.1', '', 'fe80::1%eth0']
 
-/** Mostly small changes: what stays valid gets furthest. */
+/**
+ * Returns a mutated copy of a message. Most mutations are small, because messages that stay valid reach the most code.
+ */
 function mutate(good: Uint8Array, random: () => number): Uint8Array {
   const below = (limit: number): number => Math.floor(random() * limit)
   const bytes = random() < 0.3 ? Uint8Array.of(...good, ...OPTIONS) : Uint8Array.from(good)
@@ -39,7 +44,7 @@ function mutate(good: Uint8Array, random: () => number): Uint8Array {
   return random() < 0.1 ? Uint8Array.of(...bytes, ...new Uint8Array(below(64)).fill(below(256))) : bytes
 }
 
-test(`${RUNS} changed messages: each is a message that can be written again, or malformed by name`, () => {
+test(`decodeRouterMessage returns a message that round-trips or a named error for each of ${RUNS} mutated messages`, () => {
   const random = randomOf(4861)
   const good = MESSAGES.map(encodeRouterMessage)
   const seen = new Map<string, number>()
@@ -57,11 +62,11 @@ test(`${RUNS} changed messages: each is a message that can be written again, or 
   assert.deepEqual(
     [...ROUTER_MALFORMATIONS, 'advertisement', 'solicitation'].filter((outcome) => !seen.has(outcome)),
     [],
-    'all outcomes are tried',
+    'every outcome must occur at least once',
   )
 })
 
-test('options without end: work in proportion to the bytes', () => {
+test('decodeRouterMessage decodes a maximum-size message full of options in under 1 ms', () => {
   const [good = new Uint8Array()] = MESSAGES.map(encodeRouterMessage)
   const bytes = new Uint8Array(LONGEST - (LONGEST % 8)).fill(1)
   bytes.set(good.subarray(0, 16))
@@ -69,5 +74,5 @@ test('options without end: work in proportion to the bytes', () => {
   assert.deepEqual(read(), { type: 'advertisement', lifetimeS: 0, linkLayer: '01:01:01:01:01:01' })
   const startedMs = workMs()
   for (let run = 0; run < 2000; run++) read()
-  assert.ok(workMs() - startedMs < 2000, 'a millisecond for each')
+  assert.ok(workMs() - startedMs < 2000, 'each message must take less than 1 ms')
 })

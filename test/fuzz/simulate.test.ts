@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `metallb simulate` on files from hostile hands: whatever the bytes are, it answers by its contract within bounds of
- * work, in one step and in a second one. FUZZ_SEED and FUZZ_SECONDS repeat or prolong a run.
+ * Fuzzes `metallb simulate` with untrusted files. For any input it must print the documented JSON within a CPU time
+ * limit, both for one step and with `--then`. FUZZ_SEED reproduces a run and FUZZ_SECONDS extends it.
  */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -17,14 +17,14 @@ import { workInMb, workMs } from './work.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)
-/** Also on a busy machine: a fuzzer that hardly runs finds nothing. */
+/** Minimum number of runs even on a busy machine, because a fuzzer that barely runs finds nothing. */
 const LEAST_RUNS = 100
 const MS_PER_MB = 2000
 const SLACK_MS = 500
 const MB_FOR_A_MB = 3
 const KEYS = ['problems', 'configured', 'services', 'pools', 'changes', 'ignored']
 
-// As the command does first.
+// The command does this at startup too.
 copyEnvironment()
 
 const directory = mkdtempSync(join(tmpdir(), 'metallb-fuzz-'))
@@ -37,7 +37,7 @@ async function simulate(args: readonly string[]): Promise<{ text: string; status
   return { text: [...pieces].join(''), status }
 }
 
-test(`mutated worlds, seed ${SEED}, ${SECONDS} s`, async (context) => {
+test(`metallb simulate exits with 0 or 1 and prints the documented JSON for mutated manifests (seed ${SEED}, ${SECONDS} s)`, async (context) => {
   const random = randomOf(SEED)
   const stopAt = performance.now() + SECONDS * 1000
   let run = 0
@@ -51,7 +51,7 @@ test(`mutated worlds, seed ${SEED}, ${SECONDS} s`, async (context) => {
       const tookMs = workMs() - start
       assert.deepEqual(Object.keys(JSON.parse(text)), KEYS)
       assert(status === 0 || status === 1)
-      assert.equal(({} as { polluted?: unknown }).polluted, undefined, 'no prototype is touched')
+      assert.equal(({} as { polluted?: unknown }).polluted, undefined, 'Object.prototype must not be polluted')
       const allowedMs = SLACK_MS + ((first.length + second.length) / 2 ** 20) * MS_PER_MB
       assert(tookMs <= allowedMs, `${first.length} + ${second.length} bytes: ${Math.round(tookMs)} ms`)
     } catch (thrown) {
@@ -59,11 +59,11 @@ test(`mutated worlds, seed ${SEED}, ${SECONDS} s`, async (context) => {
       throw new Error(`seed ${SEED}, run ${run}: ${world}`, { cause: thrown })
     }
   }
-  context.diagnostic(`${run} worlds`)
+  context.diagnostic(`${run} inputs`)
 })
 
 for (const [name, make] of DENSE) {
-  test(`a MB of ${name} is as much work as ${MB_FOR_A_MB} MB of Services at most`, async () => {
+  test(`metallb simulate needs no more CPU time for 1 MB of the pattern ${name} than parsing ${MB_FOR_A_MB} MB of ordinary Services`, async () => {
     writeFileSync(FIRST, make(2 ** 20))
     const mb = await workInMb(MB_FOR_A_MB, async () => {
       const { text } = await simulate([FIRST])

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A small cluster as an API server tells of it, the values that may stand in place of others, and the exchange of them. */
+/**
+ * Fixture with the API objects of a small cluster, a list of invalid values, and functions that substitute them at any
+ * field.
+ */
 import {
   BFD_PROFILES,
   BGP_ADVERTISEMENTS,
@@ -19,7 +22,7 @@ import {
 } from '../../src/kube/resource.ts'
 import { NAMESPACE } from '../model/objects.ts'
 
-/** An object as the API server sends it. */
+/** A Kubernetes object as the API server sends it, together with its resource type. */
 export type Stored = Readonly<{ resource: Resource; raw: unknown }>
 
 const stored = (resource: Resource, name: string, sections: object, labels: object = {}, annotations = {}): Stored => {
@@ -61,7 +64,7 @@ const slice = (name: string): Stored =>
     { 'kubernetes.io/service-name': name },
   )
 
-/** A cluster where all is well. */
+/** The objects of a small cluster with a valid configuration. */
 export const WORLD: readonly Stored[] = [
   stored(NODES, 'n1', {
     status: {
@@ -170,9 +173,9 @@ const DEEP: unknown = JSON.parse(`${'['.repeat(150)}${']'.repeat(150)}`)
 const ODD: unknown = JSON.parse(
   '{"__proto__":{"polluted":1},"constructor":{"prototype":{"polluted":1}},"toString":null}',
 )
-/** In place of a value: there is none. */
+/** Replacement value that removes the field or list item. */
 export const ABSENT = Symbol('absent')
-/** What stands in place of a value. */
+/** Named values that the fuzz tests substitute for valid field values. */
 export const VALUES: readonly (readonly [string, unknown])[] = [
   ['absent', ABSENT],
   ['null', null],
@@ -181,25 +184,28 @@ export const VALUES: readonly (readonly [string, unknown])[] = [
   ['a huge number', 1e308],
   ['a number beyond int64', 2 ** 64],
   ['a fraction', 0.5],
-  ['a text', 'x'],
-  ['no text', ''],
-  ['a text of 1 MB', 'x'.repeat(2 ** 20)],
-  ['a text of 1 MB of digits and colons', '1:'.repeat(2 ** 19)],
-  ['a text of 1 MB of durations', '0s'.repeat(2 ** 19)],
+  ['a string', 'x'],
+  ['an empty string', ''],
+  ['a string of 1 MB', 'x'.repeat(2 ** 20)],
+  ['a 1 MB string of digits and colons', '1:'.repeat(2 ** 19)],
+  ['a 1 MB string of durations', '0s'.repeat(2 ** 19)],
   ['true', true],
   ['an empty list', []],
   ['a list of null', [null]],
   ['a list of lists', [[]]],
-  ['a list of 10,000 texts', Array.from({ length: 10_000 }, (_, index) => `x${index}`)],
+  ['a list of 10,000 strings', Array.from({ length: 10_000 }, (_, index) => `x${index}`)],
   ['an empty map', {}],
   ['a map of null', { '': null }],
   ['deep nesting', DEEP],
-  ['keys of prototypes', ODD],
+  ['prototype pollution keys', ODD],
 ]
 
 export type Path = readonly (string | number)[]
 
-/** From the root to every value below `spec`, `status`, … and to each part of the metadata but what makes it an object. */
+/**
+ * Yields the path of every nested value of an object, except `metadata` itself and the name and namespace that identify
+ * the object.
+ */
 export function* pathsIn(value: unknown, path: Path = []): Generator<Path> {
   if (path.length > 0 && !['metadata', 'metadata.name', 'metadata.namespace'].includes(path.join('.'))) yield path
   if (typeof value !== 'object' || value === null) return
@@ -207,7 +213,7 @@ export function* pathsIn(value: unknown, path: Path = []): Generator<Path> {
     yield* pathsIn(inner, [...path, Array.isArray(value) ? Number(key) : key])
 }
 
-/** A copy in which another value, or none, stands at the path. */
+/** Returns a copy of `value` in which the value at the path is replaced, or removed if the replacement is `ABSENT`. */
 export function replaced(value: unknown, [key, ...rest]: Path, by: unknown): unknown {
   if (key === undefined) return by
   if (Array.isArray(value)) {
@@ -222,11 +228,11 @@ export function replaced(value: unknown, [key, ...rest]: Path, by: unknown): unk
   return Object.fromEntries(entries)
 }
 
-/** What stands at a path. */
+/** Returns the nested value at a JSON path, or undefined if there is none. */
 export const at = (value: unknown, path: Path): unknown =>
   path.reduce<unknown>((from, key) => Reflect.get(Object(from), key), value)
-/** JSON's word for what it is. */
+/** Returns the JSON type of a value: 'list' for an array, 'null' for null, and otherwise its `typeof`. */
 export const sortOf = (value: unknown): string =>
   Array.isArray(value) ? 'list' : value === null ? 'null' : typeof value
-/** `kind/name`. */
+/** Returns the key of an object in the form `kind/name`. */
 export const keyOf = ({ resource, raw }: Stored): string => `${resource.kind}/${String(at(raw, ['metadata', 'name']))}`

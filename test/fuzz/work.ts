@@ -2,23 +2,29 @@
 
 import { parseAllDocuments } from 'yaml'
 
-/** Processor time of this thread, for bounds on how long reading takes: what else the machine does is not our work. */
+/**
+ * Returns the CPU time of this thread in milliseconds. Tests use it for time limits, because it excludes other load on
+ * the machine.
+ */
 export function workMs(): number {
   const { user, system } = process.threadCpuUsage()
   return (user + system) / 1000
 }
 
-/** What people write, as text of about a quarter of a MB. */
+/** A typical hand-written Service, repeated below to about a quarter of a MB. */
 const SERVICE =
   '---\napiVersion: v1\nkind: Service\nmetadata:\n  name: web\n  labels: {app: web}\nspec:\n  type: LoadBalancer\n  ports:\n    - port: 80\n'
 const QUARTER_MB = SERVICE.repeat(Math.ceil(2 ** 18 / SERVICE.length))
 
-/** Another's use of the core and its caches makes one and the same work cost twice, for seconds at a time. */
+/**
+ * Other processes that share the core and its caches can double the CPU time of the same work for seconds at a time.
+ */
 const MEASUREMENTS = 5
 
 /**
- * How much work something is, in MB of ordinary Services read by the YAML library alone, before it and after it: the
- * same figure on a slow machine and on a fast one. The least of a few measurements; the first within the bound will do.
+ * Returns the CPU cost of `work` as the MB of ordinary Services that the YAML library parses in the same time. The
+ * reference is measured before and after, so the result is the same on slow and fast machines. Returns the minimum of
+ * several attempts, stopping at the first within `limitMb`.
  */
 export async function workInMb(boundMb: number, work: () => Promise<void>): Promise<number> {
   let leastMb = Number.POSITIVE_INFINITY
@@ -32,7 +38,10 @@ export async function workInMb(boundMb: number, work: () => Promise<void>): Prom
   return leastMb
 }
 
-/** Whether the work takes at most a second of processor time or, on a slow machine, as much as a MB of Services. */
+/**
+ * Reports whether `work` takes at most one second of CPU time or, on a slow machine, no longer than parsing 1 MB of
+ * Services.
+ */
 export async function isWithinASecond(work: () => void): Promise<boolean> {
   const startMs = workMs()
   work()

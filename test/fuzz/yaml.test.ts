@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Manifests from hostile hands: whatever the bytes are, reading them gives objects or problems, in bounded time and
- * nesting. Mutations are seeded: a failure names its seed and run, FUZZ_SEED and FUZZ_SECONDS repeat or prolong it.
+ * Fuzzes the manifest parser. For any input it must return objects or problems, with bounded time and nesting depth. A
+ * failure names its seed and run. FUZZ_SEED reproduces a run and FUZZ_SECONDS extends it.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -10,9 +10,9 @@ import { workMs } from './work.ts'
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 const SECONDS = Number(process.env['FUZZ_SECONDS'] ?? 4)
-/** Also on a busy machine: a fuzzer that hardly runs finds nothing. */
+/** Minimum number of runs even on a busy machine, because a fuzzer that barely runs finds nothing. */
 const LEAST_RUNS = 100
-/** Per MB of input, and for starting at all (a busy machine, compiling a schema). */
+/** CPU time limit per MB of input, plus a fixed allowance for a busy machine and schema compilation. */
 const MS_PER_MB = 2000
 const SLACK_MS = 500
 
@@ -24,19 +24,26 @@ function read(bytes: Uint8Array, file: string): ManifestFile {
   }
 }
 
-/** What must hold of every reading. */
+/** Asserts the invariants that hold for every parsed manifest file. */
 function judge({ entries, problems, broken }: ManifestFile): void {
   for (const { object, key, ref } of entries) {
     assert.equal(key, `${ref.kind}/${ref.namespace}/${ref.name}`)
-    assert.doesNotMatch(ref.namespace + ref.name, /\/|^\.+$/, 'names become file names')
+    assert.doesNotMatch(ref.namespace + ref.name, /\/|^\.+$/, 'object names must be safe to use as file names')
     if (object) JSON.stringify(object)
   }
   for (const { message, code, line, column, severity } of problems) {
-    assert(message !== '' && code !== '' && (line ?? 0) >= 1 && (column ?? 0) >= 1, 'a problem says what and where')
-    assert.doesNotMatch(message, /\n|\bat .*:\d+:\d+|undefined|\[object/, 'a problem is one sentence for people')
+    assert(
+      message !== '' && code !== '' && (line ?? 0) >= 1 && (column ?? 0) >= 1,
+      'a problem must have a message, a code and a position',
+    )
+    assert.doesNotMatch(
+      message,
+      /\n|\bat .*:\d+:\d+|undefined|\[object/,
+      'a problem must be a single human-readable line',
+    )
     assert(!broken || severity !== 'error' || problems.length > 0)
   }
-  assert.equal(({} as { polluted?: unknown }).polluted, undefined, 'no prototype is touched')
+  assert.equal(({} as { polluted?: unknown }).polluted, undefined, 'Object.prototype must not be polluted')
 }
 
 const CORPUS: readonly string[] = [
@@ -48,7 +55,7 @@ const CORPUS: readonly string[] = [
   'base: &b {x: 1}\n__proto__: {polluted: 1}\nderived: {<<: *b, constructor: {prototype: {polluted: 1}}}\n',
   '%YAML 1.2\n---\n? complex\n: "esc \\u0041 \\x42"\n...\n--- !!map\na: !!str 1\n',
 ]
-/** Pieces that mean something to a reader of YAML or JSON. */
+/** Fragments that are significant to a YAML or JSON parser. */
 const PIECES = [
   '- ',
   ': ',
@@ -89,7 +96,7 @@ const PIECES = [
   '  ',
 ]
 
-/** mulberry32: small, seeded, good enough to choose mutations. */
+/** Returns a seeded pseudo-random generator (mulberry32), which is good enough for choosing mutations. */
 function randomOf(seed: number): () => number {
   let state = seed >>> 0
   return () => {
@@ -122,7 +129,7 @@ function mutate(random: () => number): Buffer {
   return bytes
 }
 
-test(`mutated manifests, seed ${SEED}, ${SECONDS} s`, (context) => {
+test(`parseManifestFile returns objects or well-formed problems for mutated manifests (seed ${SEED}, ${SECONDS} s)`, (context) => {
   const random = randomOf(SEED)
   const stopAt = performance.now() + SECONDS * 1000
   let run = 0
@@ -142,13 +149,13 @@ test(`mutated manifests, seed ${SEED}, ${SECONDS} s`, (context) => {
 })
 
 for (const [index, seed] of CORPUS.entries()) {
-  test(`manifest ${index} cut off at every byte`, () => {
+  test(`parseManifestFile handles every truncation of sample manifest ${index}`, () => {
     const bytes = Buffer.from(seed)
     for (let end = 0; end <= bytes.length; end++) judge(read(bytes.subarray(0, end), 'a.yaml'))
   })
 }
 
-// One short thing over and over: what takes a reader more than linear time or memory shows here.
+// Repeating one short fragment reveals superlinear time or memory usage in the parser.
 const REPEATED = [
   '[',
   '{',
@@ -188,10 +195,11 @@ function timeToRead(piece: string, length: number): number {
 }
 
 for (const piece of REPEATED) {
-  test(`reading takes time in proportion to the number of ${JSON.stringify(piece)}`, () => {
+  test(`parseManifestFile takes linear time for repetitions of ${JSON.stringify(piece)}`, () => {
     timeToRead(piece, 8192)
     const [short, long] = [timeToRead(piece, 32_768), timeToRead(piece, 131_072)]
-    // Four times the input: linear is 4, quadratic 16; garbage collection and neighbours add some.
+    // With four times the input, linear time grows by 4 and quadratic time by 16. Garbage collection and other
+    // processes add noise.
     assert(long <= 10 * short + SLACK_MS, `${Math.round(short)} ms became ${Math.round(long)} ms`)
   })
 }

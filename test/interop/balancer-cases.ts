@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A real HAProxy does what was decided, and goes on when nobody decides; balancer.test.ts runs this in a sandbox. */
+/**
+ * Tests that a real HAProxy applies the fleet controller's routing decisions and keeps working without the controller.
+ * balancer.test.ts runs this file in a sandbox.
+ */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { after, test } from 'node:test'
@@ -14,11 +17,15 @@ import { ask, decided, dial, lose, openClusters, PATIENT_MS, PLACE, several } fr
 import { assertOnlyFleetIsAnswered } from './control-strangers.ts'
 
 const SHOP = 'default/shop'
-/** HAProxy finds out by itself: a check each second, two that fail, a second for an answer. */
+/**
+ * Upper bound for HAProxy's own failure detection: one check per second, two failures, and a check timeout of one
+ * second.
+ */
 const BY_ITSELF_MS = 5000
 
 await settleIn()
-process.channel?.unref() // the launcher may wait for us, not we for it
+// The launcher may wait for this process, but the IPC channel must not keep this process alive.
+process.channel?.unref()
 await openClusters()
 const keys = await mountControlKeys('/run/keys')
 const plan = {
@@ -39,7 +46,7 @@ after(() => {
   haproxy.signal('SIGKILL')
 })
 
-/** Sends clients there, and waits until all of them arrive at this cluster. */
+/** Applies the targets and waits until every client reaches the expected cluster. */
 async function send(text: string, only: string): Promise<void> {
   balancer.take(SHOP, decided(text))
   const all = Array.from({ length: 10 }, () => only).join('')
@@ -47,12 +54,15 @@ async function send(text: string, only: string): Promise<void> {
   await until(arrive, () => `not all clients arrive at ${only}`)
 }
 
-/** Returns after how many milliseconds this cluster answers. From then on, nobody may get another answer. */
+/**
+ * Waits until the cluster serves a client, asserts that it serves all later clients too, and returns the wait in
+ * milliseconds.
+ */
 async function answers(cluster: string): Promise<number> {
   const beganMs = performance.now()
   await until(
     async () => (await ask()) === cluster || undefined,
-    () => `${cluster} does not answer`,
+    () => `cluster ${cluster} does not respond`,
     BY_ITSELF_MS,
   )
   const tookMs = performance.now() - beganMs
@@ -60,12 +70,12 @@ async function answers(cluster: string): Promise<number> {
   return tookMs
 }
 
-/** The status that a kubelet gets. */
+/** Returns the HTTP status of the readiness probe. */
 async function readiness(): Promise<number> {
   return (await fetch(`http://[${plan.podIp}]:${READINESS_PORT}/readyz`)).status
 }
 
-test('HAProxy is not ready before it knows a cluster; a client that comes anyway waits, and is served', async () => {
+test('HAProxy is not ready until it has a target, and queues early clients until then', async () => {
   const answer = ask(PATIENT_MS)
   await sleep(systemClock, 500)
   assert.equal(await readiness(), 503)
@@ -74,33 +84,33 @@ test('HAProxy is not ready before it knows a cluster; a client that comes anyway
   assert.equal(await readiness(), 200)
 })
 
-test('the control port refuses everybody but the fleet controller', async () => {
+test('HAProxy control port rejects every client except the fleet controller', async () => {
   await assertOnlyFleetIsAnswered(plan, 'show servers state\n', /srv_admin_state/)
 })
 
-/** Our own cluster is a, and may serve until then. */
+/** Returns targets in which the local cluster "a" may serve only until the given Unix time. */
 const limited = (untilSeconds: number) => {
   const { members, targets } = decided('a | b')
   return { members, targets: targets.map((one) => (one.cluster === 'a' ? { ...one, untilSeconds } : one)) }
 }
 
-test('strict: HAProxy sends clients to its own cluster until the deadline, and no longer', async () => {
+test('in single-active mode, HAProxy sends clients to the local cluster only until its deadline', async () => {
   balancer.take(SHOP, limited(0))
   await answers('b')
   balancer.take(SHOP, limited(Math.floor(Date.now() / 1000) + 3))
   await until(
     async () => (await ask()) === 'a' || undefined,
-    () => 'a does not answer',
+    () => 'cluster a does not respond',
   )
   await answers('b')
 })
 
-test('clients reach the clusters by their weights', async () => {
+test('HAProxy distributes clients across clusters by weight', async () => {
   const percents = { a: 70, b: 20, c: 10 }
   balancer.take(SHOP, decided('a70 b20 c10'))
   await until(
     async () => (await ask()) === 'c' || undefined,
-    () => 'c does not answer',
+    () => 'cluster c does not respond',
   )
   const names = await several(1000)
   for (const [name, percent] of Object.entries(percents)) {
@@ -109,7 +119,7 @@ test('clients reach the clusters by their weights', async () => {
   }
 })
 
-test('an open connection stays when its cluster is no target any more', async () => {
+test('HAProxy keeps an open connection when its cluster stops being a target', async () => {
   await send('a | b', 'a')
   const socket = dial()
   for (const targets of ['b | c', 'c5 | b', 'c']) {
@@ -122,27 +132,27 @@ test('an open connection stays when its cluster is no target any more', async ()
   socket.destroy()
 })
 
-test('a port whose GlobalService does not exist is named once', () => {
+test('Balancer logs a port without a GlobalService once', () => {
   const said = lines.filter((line) => line.includes('port 8080 of the balancer leads to'))
   assert.equal(said.length, 1)
 })
 
-test('while our program is dead, HAProxy finds out by itself which cluster is lost, and when it is back', async () => {
+test('HAProxy detects a failed and a recovered cluster while the fleet controller is down', async () => {
   await send('a | c b', 'a')
   balancer.close()
   await lose('a')
-  console.log(`lost, by itself: ${await answers('c')} ms`)
+  console.log(`HAProxy failed over without the controller in ${await answers('c')} ms`)
   await lose()
   await answers('a')
   balancer = open()
 })
 
-test('a HAProxy that restarts gets everything again, and one that is gone is named', async () => {
+test('Balancer reports an unreachable HAProxy and resynchronizes it after a restart', async () => {
   await send('b | a', 'b')
   haproxy.signal('SIGKILL')
   await until(
     () => balancer.problemOf(SHOP) ?? undefined,
-    () => 'HAProxy is not missed',
+    () => 'HAProxy is not reported as unreachable',
   )
   assert.match(balancer.problemOf(SHOP)?.message ?? '', /takes no orders, and goes on .*: connect ECONNREFUSED/)
   assert.equal(balancer.problemOf('default/other'), null)
@@ -150,7 +160,7 @@ test('a HAProxy that restarts gets everything again, and one that is gone is nam
   await answers('b')
   await until(
     () => (balancer.problemOf(SHOP) ? undefined : true),
-    () => 'HAProxy is still missed',
+    () => 'HAProxy is still reported as unreachable',
   )
   assert.equal(changes, 2)
 })

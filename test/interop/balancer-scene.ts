@@ -1,22 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-/** In a sandbox: the Services of three clusters behind a balancer, and its clients. */
+/**
+ * Sandbox fixture for the HAProxy tests: the Services of three clusters behind a balancer, and clients of the balancer.
+ */
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
 import { run } from '../../lab/command.ts'
 import type { Destinations } from '../../src/fleet/balancer-port.ts'
 import { parseIp } from '../../src/lib/ip.ts'
 
-/** Where the Service of each cluster answers. */
+/** Address of each cluster's Service. */
 const ADDRESSES: Readonly<Record<string, string>> = { a: '192.0.2.1', b: '192.0.2.2', c: '2001:db8::3' }
 const PORT = 8000
-/** Where the balancer listens. */
+/** Address and port on which the balancer listens. */
 export const PLACE = `127.0.0.1:${PORT}`
-/** After it, a client that waits for a change tries again. */
+/** Timeout after which a client that polls for a change retries. */
 const IMPATIENT_MS = 500
-/** More than any answer takes on a busy machine. */
+/** Timeout that exceeds any response time on a loaded machine. */
 export const PATIENT_MS = 5000
 
-/** Starts the Service of each cluster, which answers with its name; a client that says `stay` is connected until it leaves. */
+/**
+ * Starts each cluster's Service, which responds with the cluster's name. The connection stays open if the client sends
+ * `stay`.
+ */
 export async function openClusters(): Promise<void> {
   for (const [name, address] of Object.entries(ADDRESSES)) {
     await run(['ip', 'address', 'add', address, 'dev', 'lo', ...(address.includes(':') ? ['nodad'] : [])])
@@ -32,7 +37,7 @@ export async function openClusters(): Promise<void> {
   }
 }
 
-/** Drops all packets to these clusters, and to no others. */
+/** Drops all packets to the given clusters and restores traffic to all others. */
 export async function lose(...clusters: readonly string[]): Promise<void> {
   const table = 'table inet lost { chain out { type filter hook output priority 0; }; }'
   const rules = clusters.map((name) => {
@@ -42,19 +47,19 @@ export async function lose(...clusters: readonly string[]): Promise<void> {
   await run(['nft', '-f', '-'], [table, 'delete table inet lost', table, ...rules, ''].join('\n'))
 }
 
-/** A client of the balancer. */
+/** Opens a client connection to the balancer. */
 export function dial(): Socket {
   return connect({ host: '127.0.0.1', port: PORT, noDelay: true }).on('error', () => undefined)
 }
 
-/** The clusters that answer so many clients, one after the other. */
+/** Sends the given number of sequential requests and returns the name of the cluster that served each. */
 export async function several(clients: number): Promise<readonly string[]> {
   const names: string[] = []
   while (names.length < clients) names.push(await ask(PATIENT_MS))
   return names
 }
 
-/** The cluster that answers a new client; '' if nobody does in time. */
+/** Returns the name of the cluster that serves a new connection, or an empty string on timeout. */
 export async function ask(patienceMs: number = IMPATIENT_MS): Promise<string> {
   const socket = dial().setEncoding('utf8')
   socket.setTimeout(patienceMs, () => socket.destroy())
@@ -65,7 +70,7 @@ export async function ask(patienceMs: number = IMPATIENT_MS): Promise<string> {
   return await promise
 }
 
-/** `a70 b20 | c`: the clusters that serve with their weights, then the backups. */
+/** Parses a target list such as `a70 b20 | c`: the serving clusters with their weights, then the backups. */
 export function decided(text: string): Destinations {
   const [serving = '', backups = ''] = text.split('|')
   const targets = [serving, backups].flatMap((part, index) => {

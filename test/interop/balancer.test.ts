@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('balancer-cases.ts, in a sandbox', async () => {
+test('HAProxy routes clients to clusters as the fleet controller configures it', async () => {
   await runScript([join(import.meta.dirname, 'balancer-cases.ts')])
 })

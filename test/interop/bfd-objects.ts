@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** BFD on both sides, as the cases of BFD have it. */
+/** Builders for the BFD configuration of nodes and routers in the BFD interoperability tests. */
 import type { BfdPlan, NeighborPlan } from '../../lab/routers/router.ts'
 import type { Manifest } from './bgp-objects.ts'
 
-/** ASNs of our nodes and of all routers. */
+/** AS numbers of the cluster's nodes and of all routers. */
 export const [OURS, THEIRS] = [64_500, 64_501]
 
 export function bfdProfile(name: string, spec: object = {}): Manifest {
@@ -11,17 +11,17 @@ export function bfdProfile(name: string, spec: object = {}): Manifest {
   return { apiVersion: 'metallb.io/v1beta1', kind: 'BFDProfile', metadata, spec }
 }
 
-/** Intervals and multiplier of a BFDProfile. */
+/** Returns the interval and multiplier fields of a BFDProfile spec. */
 export function every(intervalMs: number, multiplier = 3): object {
   return { receiveInterval: intervalMs, transmitInterval: intervalMs, detectMultiplier: multiplier }
 }
 
-/** The same for a router. */
+/** Returns a router's BFD settings with the given interval and multiplier. */
 export function theirs(intervalMs: number, multiplier = 3, more: Partial<BfdPlan> = {}): BfdPlan {
   return { intervalMs, multiplier, ...more }
 }
 
-/** Our node as a router is told of it. */
+/** Returns a router's BGP neighbor configuration for a cluster node. */
 export function nodeAt(
   ends: Pick<NeighborPlan, 'address' | 'localAddress'>,
   more: Partial<NeighborPlan> = {},

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** BFD with BIRD from nodes whose prefix lengths disagree with their routes. Run by bfd-on-link.long.test.ts. */
+/**
+ * Tests BFD with BIRD from nodes whose prefix lengths disagree with their routes. bfd-on-link.long.test.ts runs this
+ * file.
+ */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { suite, test } from 'node:test'
@@ -32,7 +35,7 @@ async function startPair(host: string, family: 'ipv4' | 'ipv6', spec: object = {
   return { router, waitFor }
 }
 
-await suite('on-link peers', { concurrency: true }, () => {
+await suite('BFD hop mode selection for on-link peers', { concurrency: true }, () => {
   test('a /128 address with an on-link route gets single-hop BFD and a link-local next hop', async () => {
     const own = scene.ipv6('dhcp6')
     await runIp('dhcp6', `address del ${own}/64 dev eth0`, `address add ${own}/128 dev eth0 nodad`)
@@ -43,7 +46,7 @@ await suite('on-link peers', { concurrency: true }, () => {
     await eventually(hasLinkLocal, () => router.command('show route all'))
   })
 
-  test('a peer in our prefix is multihop while a gateway leads to it, and single-hop once that route is gone', async () => {
+  test("a peer in the node's subnet uses multihop BFD while it is routed via a gateway, and single-hop BFD afterwards", async () => {
     const route = `${scene.ipv4('cloud-r')} via 192.168.1.250`
     await runIp('cloud', `route add ${route}`)
     const { waitFor } = await startPair('cloud', 'ipv4')
@@ -52,7 +55,7 @@ await suite('on-link peers', { concurrency: true }, () => {
     assert.equal((await waitFor(isUp)).bfd?.link, 'eth0')
   })
 
-  test('peers reports a router that sends single-hop BFD to a multihop session', async () => {
+  test('the peers command reports a router that sends single-hop BFD to a multihop session', async () => {
     const { waitFor } = await startPair('port', 'ipv4', { ebgpMultiHop: true })
     await waitFor(({ bfd }) => typeof bfd?.portMismatch === 'string')
     const runDirectory = join(sandboxDirectory() ?? '', 'run-port')

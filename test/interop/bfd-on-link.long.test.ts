@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('the routing table selects single-hop or multihop BFD (bfd-on-link-cases.ts)', async () => {
+test('the speaker selects single-hop or multihop BFD from the routing table', async () => {
   await runScript([join(import.meta.dirname, 'bfd-on-link-cases.ts')])
 })

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sessions that take another way than one switch: over a router in between, and over a link without addresses. Run by
- * bfd-terms.test.ts.
+ * Tests multihop BFD through an intermediate router, and BFD over an unnumbered link. bfd-profiles.test.ts runs this
+ * file.
  */
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
@@ -26,19 +26,31 @@ import { BgpScene, eventually } from './bgp-scene.ts'
 
 const MULTIHOP = 'udp dport 4784'
 const SILENT = /nothing was heard for 600 ms/
-/** Four times what the routers wait for a packet. */
+/** Four times the routers' detection time. */
 const HUNG_MS = 2400
 
 type Far = Readonly<{ name: string; kind: Kind; title: string; profile: string; isUp: boolean }>
 
-/** BIRD sends with the TTL that all of its host have, 64, and not with 255 as others do. */
+/** BIRD sends with its host's default TTL of 64, whereas other routers use 255. */
 const FAR: readonly Far[] = [
-  { name: 'far-frr', kind: 'frr', title: 'FRR over a router in between', profile: 'quick', isUp: true },
-  { name: 'far-bird', kind: 'bird', title: 'BIRD over a router in between', profile: 'lax', isUp: true },
+  {
+    name: 'far-frr',
+    kind: 'frr',
+    title: 'multihop BFD with FRR comes up, detects packet loss and recovers',
+    profile: 'quick',
+    isUp: true,
+  },
+  {
+    name: 'far-bird',
+    kind: 'bird',
+    title: 'multihop BFD with BIRD comes up, detects packet loss and recovers',
+    profile: 'lax',
+    isUp: true,
+  },
   {
     name: 'too-far',
     kind: 'bird',
-    title: 'what arrives with less than minimumTtl is not listened to, and BGP does without',
+    title: 'multihop BFD drops packets below minimumTtl, and BGP runs without BFD',
     profile: 'quick',
     isUp: false,
   },
@@ -135,7 +147,7 @@ async function endsBySilence(name: string, sinceMs: number): Promise<void> {
 }
 
 await suite('BFD with routers', () => {
-  suite('ways of BFD sessions', { concurrency: 4 }, () => {
+  suite('multihop and unnumbered BFD sessions', { concurrency: 4 }, () => {
     for (const { name, title, isUp: isExpected } of FAR) {
       test(title, async () => {
         if (!isExpected) return await staysDown(name)
@@ -149,7 +161,7 @@ await suite('BFD with routers', () => {
       })
     }
 
-    test('FRR over a link without addresses: by link-local ones, as its advertisements tell', async () => {
+    test('BFD with FRR over an unnumbered link uses the link-local address from router advertisements', async () => {
       const words = await scene.host('node').run(['ip', '-6', '-o', 'address', 'show', 'dev', 'bare', 'scope', 'link'])
       const ourLinkLocal = /fe80::[0-9a-f:]+/.exec(words)?.[0] ?? 'none'
       await comesUp('bare', ourLinkLocal)
@@ -164,7 +176,7 @@ await suite('BFD with routers', () => {
     })
   })
 
-  test(`the speaker's main thread hangs for ${HUNG_MS / 1000} s: no router notices`, async () => {
+  test(`BFD sessions stay up while the speaker's main thread hangs for ${HUNG_MS / 1000} s`, async () => {
     const names = FAR.flatMap(({ name, isUp: isExpected }) => (isExpected ? [name] : []))
     for (const name of names) await comesUp(name)
     const ends = async () =>
@@ -183,7 +195,10 @@ await suite('BFD with routers', () => {
   })
 })
 
-/** The peer hears us, and we drop what it says by its TTL. */
+/**
+ * Asserts that the speaker drops the peer's BFD packets because of their TTL, so BFD stays down while BGP is
+ * established.
+ */
 async function staysDown(name: string): Promise<void> {
   await eventually(
     async () => (((await ourPeers('node')).bfdDropped['ttl'] ?? 0) >= 3 ? true : undefined),

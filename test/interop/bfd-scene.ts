@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Sessions of our speaker as it tells of them itself, and as FRR and BIRD see them; and ways to break what is between. */
+/**
+ * Helpers for the BFD interoperability tests: they read session state from the speaker, FRR and BIRD, and inject
+ * network failures.
+ */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { get } from 'node:http'
@@ -12,7 +15,7 @@ import type { Router } from '../../lab/routers/router.ts'
 import { sandboxDirectory } from '../../lab/sandbox.ts'
 import { type BgpScene, eventually } from './bgp-scene.ts'
 
-/** A peer in our speaker's document `peers`, as far as the cases look at it. */
+/** One peer in the speaker's /api/v1/peers response, limited to the fields that the tests use. */
 export type OurPeer = Readonly<{
   name: string
   address: string | null
@@ -43,13 +46,13 @@ export type OurPeers = Readonly<{
   bfdDropped: Readonly<Record<string, number>>
 }>
 
-/** A line of our log; times are of the wall clock, as those of routers are. */
+/** One line of the speaker's JSON log. `atMs` is wall-clock time, so it can be compared with router logs. */
 export type Said = Readonly<{ atMs: number; msg: string; event?: string; bgpPeer?: string; bgpPeers?: string[] }>
 
-/** A router's side of a BFD session. `id` is another one in another session of the same peer. */
+/** State of a BFD session as a router reports it, with the router's raw output in `text`. */
 export type TheirBfd = Readonly<{ isUp: boolean; text: string }>
 
-/** What the speaker on this host answers on its local socket. */
+/** Fetches the BGP peers and BFD sessions from the admin socket of the speaker on the given host. */
 export async function ourPeers(hostName: string): Promise<OurPeers> {
   const socketPath = join(sandboxDirectory() ?? '', `run-${hostName}`, 'speaker.sock')
   const request = get({ socketPath, path: '/api/v1/peers' })
@@ -62,11 +65,11 @@ export async function ourPeers(hostName: string): Promise<OurPeers> {
 export async function ourPeer(hostName: string, name: string): Promise<OurPeer> {
   const { peers } = await ourPeers(hostName)
   const found = peers.find((one) => one.name === name)
-  assert(found, `the speaker on ${hostName} knows no peer ${name}`)
+  assert(found, `the speaker on ${hostName} has no peer ${name}`)
   return found
 }
 
-/** Waits until the speaker tells this of its peer; resolves to that. */
+/** Polls the speaker until its status for the named peer satisfies the condition, and returns that status. */
 export async function ourPeerIs(
   { host, name, says }: Readonly<{ host: string; name: string; says: () => string }>,
   isSo: (peer: OurPeer) => boolean,
@@ -98,7 +101,7 @@ export async function waitForStableBfd(target: Parameters<typeof ourPeerIs>[0]):
   })
 }
 
-/** All that our speaker has said of this peer: of its BGP session, and of BFD with it. */
+/** Returns the speaker's log entries about the BGP and BFD sessions of one BGPPeer. */
 export function saidOf(scene: BgpScene, speaker: Program, peer: string): Said[] {
   const lines = scene.logOf(speaker).split('\n')
   return lines.flatMap((line) => {
@@ -108,13 +111,13 @@ export function saidOf(scene: BgpScene, speaker: Program, peer: string): Said[] 
   })
 }
 
-/** The first that it says of an event since a moment. */
+/** Waits for and returns the first log entry with the given event at or after `sinceMs` (wall clock). */
 export async function saidSince(told: () => readonly Said[], event: string, sinceMs: number): Promise<Said> {
   const probe = async () => told().find((said) => said.event === event && said.atMs >= sinceMs)
   return await eventually(probe, () => `no ${event} in ${JSON.stringify(told(), null, 1)}`)
 }
 
-/** What the router tells of BFD with this address. */
+/** Returns the router's view of its BFD session with the given address. */
 export async function theirBfd(router: Router, address: string): Promise<TheirBfd> {
   if (router instanceof Frr) {
     const sessions: readonly { peer: string; status: string }[] = JSON.parse(
@@ -128,13 +131,13 @@ export async function theirBfd(router: Router, address: string): Promise<TheirBf
   return { isUp: / Up /.test(found), text: found }
 }
 
-/** Metrics of a speaker with `--port 7472`, as its neighbours read them. */
+/** Scrapes, from the given host, the metrics of a speaker that runs with `--port 7472`. */
 export async function metricsOf(host: Host, address: string): Promise<string> {
   const program = `console.log(await (await fetch('http://${address}:7472/metrics')).text())`
   return await host.run([process.execPath, '--input-type=module', '-e', program])
 }
 
-/** Drops what matches, in the router's host: `input udp dport 3784`, `output udp dport 3785`. */
+/** Adds nftables drop rules on the router's host. Each rule is a hook and a match, such as `input udp dport 3784`. */
 export async function drop(router: Router, ...rules: readonly string[]): Promise<void> {
   const chains = rules.map((rule, index) => {
     const [, hook = '', match = ''] = /^(input|output|forward) (.*)$/.exec(rule) ?? []
@@ -147,7 +150,7 @@ export async function undrop(router: Router): Promise<void> {
   await router.host.run(['nft', 'delete', 'table', 'inet', 'broken'])
 }
 
-/** Pulls a host's cable, or plugs it in; the moment right before. */
+/** Sets a host's switch port up or down. Returns the wall-clock time in milliseconds just before the change. */
 export async function setCable(name: string, state: 'up' | 'down'): Promise<number> {
   const atMs = Date.now()
   await run(['ip', 'link', 'set', name, state])

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sessions over one hop with FRR or BIRD, which is the argument: they come up, and end in each way that there is. Run by
- * bfd-sessions.test.ts. The hold time is 90 s, so that whatever ends a BGP session here is BFD.
+ * Tests single-hop BFD sessions with FRR or BIRD, selected by the first argument: they come up and fail in every
+ * possible way. The BGP hold time is 90 s, so only BFD can end a BGP session in time. bfd-sessions.test.ts runs this
+ * file.
  */
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
@@ -27,15 +28,18 @@ import { BgpScene, eventually } from './bgp-scene.ts'
 const KINDS: readonly Kind[] = ['frr', 'bird']
 const kind = KINDS.find((name) => name === process.argv[2]) ?? 'frr'
 const INTERVAL_MS = 200
-/** A packet takes up to an interval to be missed, and the machine may be busy; far less than any timer of BGP. */
+/**
+ * Upper bound for detecting a failure. It allows for one extra interval and a loaded machine, and is far below any BGP
+ * timer.
+ */
 const NOTICED_MS = 3 * INTERVAL_MS + 4000
 const SILENT = /nothing was heard for 600 ms \(Control Detection Time Expired\)/
-/** FRR says goodbye by BFD when it is told to end; BIRD falls silent. */
+/** On a graceful stop, FRR signals the end of the BFD session, whereas BIRD just stops sending. */
 const FAREWELL = kind === 'frr' ? /the peer (?:says it is down|has switched BFD off)/ : SILENT
 const BFD_UDP = 'udp dport 3784'
 
 const FORGED = 10
-/** Sends "Down" from the first address to the second, as anybody on the link can. */
+/** Script that sends BFD Down packets from the first address to the second, as any host on the link could. */
 const FORGER = `
 const [, from, to] = process.argv
 const socket = require('node:dgram').createSocket('udp4')
@@ -50,27 +54,27 @@ socket.bind(0, from, () => {
 })`
 
 type Row = Readonly<{
-  /** Also names its host and its BGPPeer. */
+  /** Name of the case, and also of its host and its BGPPeer. */
   name: string
   title: string
   ipv6?: boolean
   profile?: string
   breakIt: (router: Router) => Promise<unknown>
-  /** Why BFD ended, as we say it. */
+  /** Expected log message for the end of the BFD session. */
   bfd: RegExp
-  /** Why BGP ended, where that may be something else than BFD. */
+  /** Expected log message for the end of the BGP session, if the cause may be other than BFD. */
   bgp?: RegExp
-  /** Undoes it; absent: it stays as it is. */
+  /** Reverts the failure. If absent, the failure stays in place. */
   mend?: (router: Router) => Promise<unknown>
 }>
 
 const ROWS: readonly Row[] = [
   {
     name: 'killed',
-    title: 'the peer is killed, and starts again',
+    title: 'BFD detects a killed router and recovers when it restarts',
     breakIt: async (router) => router.signal('SIGKILL'),
     bfd: SILENT,
-    // Its kernel ends the TCP connection: BGP may know before BFD does.
+    // The router's kernel closes the TCP connection, so BGP may notice before BFD.
     bgp: /BFD: nothing was heard|closed|reset|connection/i,
     mend: async (router) => {
       await router.stop()
@@ -79,7 +83,7 @@ const ROWS: readonly Row[] = [
   },
   {
     name: 'restarted',
-    title: 'the peer is told to end, and starts again',
+    title: 'BFD detects a gracefully stopped router and recovers when it restarts',
     breakIt: async (router) => router.stop(),
     bfd: FAREWELL,
     bgp: /BFD|cease|closed|reset|connection/i,
@@ -87,21 +91,21 @@ const ROWS: readonly Row[] = [
   },
   {
     name: 'frozen',
-    title: 'the peer is stopped by SIGSTOP, and goes on',
+    title: 'BFD detects a router suspended by SIGSTOP and recovers when it resumes',
     breakIt: async (router) => router.signal('SIGSTOP'),
     bfd: SILENT,
     mend: async (router) => router.signal('SIGCONT'),
   },
   {
     name: 'unplugged',
-    title: "the peer's link goes down, and comes back",
+    title: "BFD detects that the router's link is down and recovers when it is up",
     breakIt: async ({ host }) => setCable(host.name, 'down'),
     bfd: SILENT,
     mend: async ({ host }) => setCable(host.name, 'up'),
   },
   {
     name: 'unheard',
-    title: 'nothing of ours reaches the peer: it ends BGP, and its packets no longer prove that they are its own',
+    title: "BFD times out when the router stops receiving and no longer sends the speaker's discriminator",
     breakIt: async (router) => drop(router, `input ${BFD_UDP}`),
     bfd: SILENT,
     bgp: new RegExp(`${SILENT.source}|BFD Down|Cease`, 'i'),
@@ -109,14 +113,14 @@ const ROWS: readonly Row[] = [
   },
   {
     name: 'mute',
-    title: "nothing of the peer's reaches us",
+    title: "BFD detects the loss of the router's packets and recovers",
     breakIt: async (router) => drop(router, `output ${BFD_UDP}`),
     bfd: SILENT,
     mend: undrop,
   },
   {
     name: 'six',
-    title: 'over IPv6: the link goes down, and comes back',
+    title: "BFD over IPv6 detects that the router's link is down and recovers when it is up",
     ipv6: true,
     breakIt: async ({ host }) => setCable(host.name, 'down'),
     bfd: SILENT,
@@ -124,7 +128,7 @@ const ROWS: readonly Row[] = [
   },
   {
     name: 'cease',
-    title: 'BFD alone fails: the peer is told Cease/BFD Down at once, and dialled at once when BFD is up',
+    title: 'a BFD-only failure sends Cease/BFD Down immediately, and BGP reconnects as soon as BFD is up',
     profile: 'patient',
     breakIt: async (router) => drop(router, `input ${BFD_UDP}`, `output ${BFD_UDP}`),
     bfd: SILENT,
@@ -158,7 +162,7 @@ scene.write('base', [
   advertisement('all'),
   ...service('both', ['198.51.100.7', 'fd11::7']),
   bfdProfile('quick', every(INTERVAL_MS)),
-  // The peer would wait for 30 s: what it hears of the end is what we tell it by BGP.
+  // The router's detection time is 30 s, so it can only learn of the failure from the speaker's BGP NOTIFICATION.
   bfdProfile('patient', { ...every(INTERVAL_MS, 150), strictStart: true }),
   ...(await Promise.all(ROWS.map(peerOf))),
 ])
@@ -178,7 +182,10 @@ async function isUpOnBothSides(row: Row, router: Router): Promise<void> {
   )
 }
 
-/** FRR makes its session anew whenever BGP comes up, and that is a Down which nobody broke. */
+/**
+ * Waits until the session has been up for a second. FRR recreates its BFD session whenever BGP comes up, which causes a
+ * spurious Down.
+ */
 async function isSettled(row: Row, router: Router): Promise<void> {
   await isUpOnBothSides(row, router)
   if (kind !== 'frr') return
@@ -196,7 +203,7 @@ async function downEventsOf({ name }: Row): Promise<number> {
   return bfd.downEvents
 }
 
-/** Both say so, each for its own reason, and BFD counts it. */
+/** Asserts that the speaker promptly logs both BGP and BFD as down, each with the expected reason. */
 async function bothAreDown(row: Row, router: Router, sinceMs: number): Promise<void> {
   const bgp = await saidSince(told(row.name), 'sessionDown', sinceMs)
   assert.match(bgp.msg, row.bgp ?? row.bfd)
@@ -206,7 +213,10 @@ async function bothAreDown(row: Row, router: Router, sinceMs: number): Promise<v
     assert.ok(atMs - sinceMs < NOTICED_MS, `${msg}: it took ${atMs - sinceMs} ms. ${router.describe()}`)
 }
 
-/** RFC 9384, as the peer tells it: it has only our word, as its own BFD is patient. */
+/**
+ * Waits until the router logs the Cease/BFD Down NOTIFICATION (RFC 9384). Its own BFD timer is too slow to be the
+ * cause.
+ */
 async function loggedCease(router: Router): Promise<void> {
   const words =
     kind === 'frr'
@@ -225,9 +235,9 @@ async function reconnectedAtOnce({ name }: Row, sinceMs: number): Promise<void> 
   assert.ok(tookMs >= 0 && tookMs < 1000, `BGP was up ${tookMs} ms after BFD`)
 }
 
-// One root: what runs here ends with the first that is done.
+// All tests share one root suite, because the fixture's processes are stopped when the first root suite ends.
 await suite(`BFD with ${kind}`, () => {
-  suite('each on a link of its own', { concurrency: 4 }, () => {
+  suite('failures of individual BFD peers', { concurrency: 4 }, () => {
     for (const row of ROWS) {
       test(row.title, async () => {
         const router = routers.get(row.name)
@@ -246,7 +256,7 @@ await suite(`BFD with ${kind}`, () => {
     }
   })
 
-  test('our process is stopped by SIGSTOP: peers notice; it goes on, takes nobody for dead, and all are up again', async () => {
+  test('after SIGSTOP and SIGCONT of the speaker, BFD recovers without blaming peers for the pause', async () => {
     const row = ROWS.find(({ name }) => name === 'mute')
     const router = routers.get('mute')
     assert(row && router)
@@ -254,17 +264,17 @@ await suite(`BFD with ${kind}`, () => {
     await freeze(speaker.pid)
     await eventually(
       async () => ((await theirBfd(router, address)).isUp ? undefined : true),
-      async () => `its BFD: ${(await theirBfd(router, address)).text}`,
+      async () => `the router's BFD status: ${(await theirBfd(router, address)).text}`,
     )
     const sinceMs = Date.now()
     speaker.signal('SIGCONT')
     await isUpOnBothSides(row, router)
     const ended = told('mute')().filter(({ atMs, event }) => atMs >= sinceMs && event === 'sessionDown')
     const silent = ended.filter(({ msg }) => SILENT.test(msg))
-    assert.deepEqual(silent, [], 'the silence was ours')
+    assert.deepEqual(silent, [], "the speaker's own pause is not reported as a peer timeout")
   })
 
-  test('somebody says "Down" in the name of the peer, without our discriminator: that ends nothing', async () => {
+  test('BFD ignores forged Down packets that lack the local discriminator', async () => {
     const row = ROWS.find(({ name }) => name === 'mute')
     const router = routers.get('mute')
     assert(row && router)
@@ -279,7 +289,7 @@ await suite(`BFD with ${kind}`, () => {
     assert.deepEqual(ended, [])
   })
 
-  test('metrics tell of each session', async () => {
+  test('BFD metrics report the state and counters of each session', async () => {
     const text = await metricsOf(scene.host('node'), scene.ipv4('node'))
     const value = (metric: string, row: string): number => {
       const found = ROWS.find(({ name }) => name === row)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What profiles can ask for, with FRR and BIRD: other intervals without a flap, echoes, passive and strict sides, and two
- * BGPPeers with one session. Run by bfd-terms.test.ts.
+ * Tests BFDProfile options against FRR and BIRD: interval changes without a flap, echo mode, passive mode, strictStart,
+ * and two BGPPeers that share a session. bfd-profiles.test.ts runs this file.
  */
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
@@ -39,7 +39,8 @@ const ROWS: readonly Row[] = [
   { name: 'frr', kind: 'frr', profile: every(400), bfd: theirs(100) },
   { name: 'bird', kind: 'bird', profile: every(400), bfd: theirs(100) },
   { name: 'echo', ...ECHOES },
-  // FRR sends them with a form of its own: to our address, and bfdd answers ours, not the kernel.
+  // FRR handles IPv6 echo differently: it addresses its packets to the peer, and bfdd, not the kernel, loops the
+  // speaker's.
   { name: 'echo6', ipv6: true, ...ECHOES },
   {
     name: 'passive',
@@ -86,14 +87,14 @@ function profiles(changed: Readonly<Record<string, object>> = {}): Manifest[] {
 scene.write('base', [
   node('node', us),
   pool(),
-  // Echoes and IPv6 addresses exclude each other, and the pool has some.
+  // Echo mode cannot be combined with IPv6 addresses, which the pool contains.
   advertisement('most', { peers: ROWS.flatMap(({ name, bfd }) => (bfd?.echoMs ? [] : [name])) }),
   ...service('web', ['198.51.100.7']),
   ...ROWS.map((row) => peer(row.name, bgpPeer(row))),
   ...ROWS.filter(({ name }) => name === 'shared').map((row) => peer('shared-again', bgpPeer(row, { peerPort: 1790 }))),
 ])
 scene.write('profiles', profiles())
-// Echoes addressed to a router come back by its forwarding.
+// A router loops echo packets back by IP forwarding.
 await scene.host('echo').run(['sysctl', '-qw', 'net.ipv4.ip_forward=1'])
 const routers = new Map(await Promise.all(ROWS.map(startRouter)))
 const speaker = await scene.speaker('node')
@@ -127,12 +128,12 @@ async function frrTells(name: string, what: 'peers' | 'peers counters'): Promise
   assert(router instanceof Frr)
   const all: readonly FrrPeer[] = JSON.parse(await router.ask('bfdd', `show bfd ${what} json`))
   const found = all.find((one) => one.peer === us || one.peer === scene.ipv6('node'))
-  assert(found, `${name} has no BFD with us`)
+  assert(found, `${name} has no BFD session with the node`)
   return found
 }
 
-await suite('what profiles ask for', { concurrency: 4 }, () => {
-  test('other intervals are agreed on with FRR and BIRD, and nobody notices more', async () => {
+await suite('BFDProfile options', { concurrency: 4 }, () => {
+  test('changed BFD intervals are renegotiated with FRR and BIRD without a flap', async () => {
     for (const name of ['frr', 'bird']) await ours(name, isUp)
     await birdHas(/ Up .* 0\.400 +1\.200$/)
     await eventually(
@@ -141,7 +142,7 @@ await suite('what profiles ask for', { concurrency: 4 }, () => {
     )
     const before = await frrTells('frr', 'peers')
     assert.equal(before['remote-transmit-interval'], 400)
-    // FRR makes its BFD session anew when BGP comes up, and may break BGP over the end of the old one: that was before.
+    // FRR recreates its BFD session when BGP comes up, which may flap BGP. Take the baseline after that.
     const counts = { frr: await counted('frr'), bird: await counted('bird') }
     const beforeMs = await birdUpAtMs()
     scene.write('profiles', profiles({ frr: every(150, 5), bird: every(250, 4) }))
@@ -154,7 +155,7 @@ await suite('what profiles ask for', { concurrency: 4 }, () => {
     )
     assert.ok(after.uptime >= before.uptime)
     await birdHas(/ Up .* 0\.250 +1\.000$/)
-    assert.ok(Math.abs((await birdUpAtMs()) - beforeMs) < 100, 'it is Up since the same moment')
+    assert.ok(Math.abs((await birdUpAtMs()) - beforeMs) < 100, "BIRD's session has stayed up")
     await ours('frr', (one) => isUp(one) && one.bfd?.intervalMs === 150)
     await ours('bird', (one) => isUp(one) && one.bfd?.intervalMs === 250)
     const says = JSON.stringify([told('frr')(), told('bird')()], null, 1)
@@ -163,20 +164,20 @@ await suite('what profiles ask for', { concurrency: 4 }, () => {
   })
 
   for (const name of ['echo', 'echo6']) {
-    test(`${name}: both ways with FRR; it need not send more often than once a second; and no echo is the end`, async () => {
+    test(`BFD echo (${name}) works both ways with FRR, slows control packets to one per second, and detects echo loss`, async () => {
       const { bfd } = await ours(name, (one) => isUp(one) && (one.bfd?.counters.echoIn ?? 0) > 10)
       assert.deepEqual(bfd?.echo, { intervalMs: ECHO_MS, detectMs: 3 * ECHO_MS })
-      assert.ok(bfd.detectMs >= 3000, `control packets are waited for ${bfd.detectMs} ms`)
+      assert.ok(bfd.detectMs >= 3000, `the control packet detection time is ${bfd.detectMs} ms`)
       await eventually(
         async () => ((await frrTells(name, 'peers counters'))['echo-packet-input'] > 10 ? true : undefined),
-        async () => `its echoes do not come back: ${JSON.stringify(await frrTells(name, 'peers counters'))}`,
+        async () => `FRR's echo packets are not looped back: ${JSON.stringify(await frrTells(name, 'peers counters'))}`,
       )
       if (name === 'echo6') await ours(name, (one) => (one.bfd?.counters.looped ?? 0) > 10)
       const rate = await controlRate(name)
       assert.ok(rate < 2.5, `FRR sends ${rate} control packets a second`)
       const sinceMs = Date.now()
       await drop(routerOf(name), 'forward udp dport 3785', 'input udp dport 3785')
-      // FRR misses its own echoes as well, and may end BGP before we notice anything. So BFD is asked for the reason.
+      // FRR loses its own echo packets too and may end BGP first, so the reason is read from the BFD log entry.
       await saidSince(told(name), 'sessionDown', sinceMs)
       const down = await saidSince(told(name), 'bfdDown', sinceMs)
       assert.match(
@@ -189,22 +190,22 @@ await suite('what profiles ask for', { concurrency: 4 }, () => {
   }
 
   for (const name of ['passive', 'passive-bird']) {
-    test(`${name}: where both wait there is no BFD, and BGP does without`, async () => {
-      // FRR makes its session anew when BGP comes up, and the end of the old one is a packet that we answer.
+    test(`BFD stays down when both sides are passive (${name}), and BGP runs without it`, async () => {
+      // FRR recreates its session when BGP comes up. Ending the old one sends one packet, to which the speaker replies.
       await ours(name, ({ state, bfd }) => state === 'Established' && bfd?.state === 'Down')
-      await sleep(1500) // a side that begins would have spoken by then
+      await sleep(1500) // An active side would have sent packets by then.
       const { bfd, flaps } = await ourPeer('node', name)
       assert.deepEqual([bfd?.upEvents, flaps], [0, 0])
-      assert.ok((bfd?.counters.controlIn ?? 9) <= 1, 'it speaks')
+      assert.ok((bfd?.counters.controlIn ?? 9) <= 1, 'the passive router sent packets')
       assert.equal((await theirBfd(routerOf(name), us)).isUp, false)
     })
   }
 
-  test('passive on our side alone: the peer begins', async () => {
+  test('BFD in passive mode comes up when the router initiates', async () => {
     await ours('listener', isUp)
   })
 
-  test('strictStart: BGP waits for BFD, and is up as soon as that is', async () => {
+  test('strictStart delays BGP until BFD is up, then connects immediately', async () => {
     await ours('strict', ({ state, withheld }) => state !== 'Established' && withheld?.reason === 'waitsForBfd')
     const router = routerOf('strict')
     assert.ok(router instanceof Frr)
@@ -221,7 +222,7 @@ await suite('what profiles ask for', { concurrency: 4 }, () => {
     assert.ok(tookMs >= 0 && tookMs < 1000, `BGP was up ${tookMs} ms after BFD`)
   })
 
-  test('two BGPPeers with one address have one session', async () => {
+  test('two BGPPeers with the same address share one BFD session', async () => {
     await ours('shared', isUp)
     const { bfd } = await ourPeers('node')
     const there = bfd.filter(({ address }) => address === scene.ipv4('shared'))
@@ -231,7 +232,7 @@ await suite('what profiles ask for', { concurrency: 4 }, () => {
     )
   })
 
-  test('a packet with the A bit is dropped by that name, and nothing else happens', async () => {
+  test('a BFD packet with the Authentication bit is dropped and counted without affecting the session', async () => {
     await ours('shared', isUp)
     const packet = encode({
       state: 'AdminDown',
@@ -247,7 +248,7 @@ await suite('what profiles ask for', { concurrency: 4 }, () => {
       requiredMinRxUs: 1e6,
       requiredMinEchoRxUs: 0,
     })
-    // Simple password (RFC 5880 §4.2) of one octet, with key 1.
+    // Simple Password section (RFC 5880 §4.2) with key ID 1 and a one-octet password.
     const bytes = Buffer.from([...packet, 1, 4, 1, 0x78])
     bytes[1] = 0x04
     bytes[3] = bytes.length
@@ -261,7 +262,7 @@ await suite('what profiles ask for', { concurrency: 4 }, () => {
   })
 })
 
-/** A BFD packet from that router's address, as RFC 5881 wants it to arrive. */
+/** Sends a BFD packet from the router's address with TTL 255, as RFC 5881 requires. */
 async function sendFrom(name: string, bytes: Buffer): Promise<void> {
   const program = `
     const socket = require('node:dgram').createSocket('udp4')
@@ -272,13 +273,13 @@ async function sendFrom(name: string, bytes: Buffer): Promise<void> {
   await scene.host(name).run([process.execPath, '-e', program])
 }
 
-/** How often its BGP has ended and its BFD has come up. */
+/** Returns the peer's number of BGP flaps and of BFD up events. */
 async function counted(name: string): Promise<readonly (number | undefined)[]> {
   const { flaps, bfd } = await ourPeer('node', name)
   return [flaps, bfd?.upEvents]
 }
 
-/** Since when, as the clock says; it is off by a millisecond each time that one asks. */
+/** Returns the time of day since which BIRD's session is up. The value varies by a millisecond between queries. */
 async function birdUpAtMs(): Promise<number> {
   const [, since = ''] = await birdHas(/ Up +(\S+)/)
   return Date.parse(`2000-01-01T${since}Z`)
@@ -292,7 +293,7 @@ async function birdHas(words: RegExp): Promise<RegExpExecArray> {
   return await eventually(async () => words.exec(await birdTells()) ?? undefined, birdTells)
 }
 
-/** Returns the control packets per second from this peer, measured in 2 s in which the session did not go down. */
+/** Returns the control packets per second from the peer, measured over 2 s in which the session stayed up. */
 async function controlRate(name: string): Promise<number> {
   for (;;) {
     await sleep(1000)

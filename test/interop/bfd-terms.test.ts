@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import { suite, test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-await suite('BFD with routers of others, in all its forms', { concurrency: 1 }, () => {
+await suite('BFD interoperability with third-party routers', { concurrency: 1 }, () => {
   for (const script of ['bfd-terms-cases.ts', 'bfd-paths-cases.ts']) {
-    test(`${script}, in a sandbox`, async () => {
+    test(`BFD profile options and multihop or unnumbered sessions work with FRR and BIRD (${script})`, async () => {
       await runScript([join(import.meta.dirname, script)])
     })
   }

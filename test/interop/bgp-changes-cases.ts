@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What routers of others see of a session that lives: routes that come, change and go without a new session, routes that
- * are asked for once more, the end of it, and what becomes of it when one side falls silent or begins anew.
- * Run by bgp-changes.test.ts.
+ * Tests the life cycle of a BGP session as third-party routers see it: route changes without a reset, route refresh,
+ * shutdown, and a hang or restart of either side. bgp-lifecycle.test.ts runs this file.
  */
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
@@ -30,17 +29,17 @@ async function changes(pair: Pair): Promise<void> {
 
   pair.advertise({ communities: ['64500:2', 'large:64500:3:4'], med: 77 })
   const changed = await pair.routesThat((routes) => routes.every(({ med }) => med === 77))
-  assert.deepEqual(prefixesOf(changed), [...KEPT, ...NEW].toSorted(), 'none was lost on the way')
+  assert.deepEqual(prefixesOf(changed), [...KEPT, ...NEW].toSorted(), 'no prefix was lost in the update')
   for (const { communities, largeCommunities } of changed) {
     assert.deepEqual([communities, largeCommunities], [['64500:2'], ['64500:3:4']])
   }
 
   pair.remove('new')
   await pair.routesThat(are(KEPT))
-  assert.equal((await pair.router.session(pair.us)).upSince, upSince, 'all of it in one session')
+  assert.equal((await pair.router.session(pair.us)).upSince, upSince, 'the session was never reset')
 }
 
-/** GoBGP has no command for it. */
+/** Tests route refresh. GoBGP is excluded because it has no command to request one. */
 async function refreshes(pair: Pair): Promise<void> {
   const { upSince, updates } = await pair.complete()
   await pair.router.refresh(pair.us)
@@ -49,15 +48,18 @@ async function refreshes(pair: Pair): Promise<void> {
   assert.equal(after.upSince, upSince)
 }
 
-/** RFC 4724: the router keeps our routes while our process is dead, and forgets none when we are back. */
+/**
+ * Tests graceful restart (RFC 4724): the router retains the routes while the speaker is dead and loses none when it
+ * returns.
+ */
 async function isKilled(pair: Pair): Promise<void> {
   const { upSince } = await pair.complete()
   await pair.stopSpeaker('SIGKILL')
   await pair.sessionThat(({ isUp }) => !isUp)
   const kept = await pair.router.routes()
   if (pair.kind !== 'exabgp') {
-    assert.deepEqual(prefixesOf(kept), KEPT.toSorted(), 'all are kept')
-    if (pair.kind !== 'bird') assert.ok(isAllStale(kept), 'and shown to be old')
+    assert.deepEqual(prefixesOf(kept), KEPT.toSorted(), 'all routes are retained')
+    if (pair.kind !== 'bird') assert.ok(isAllStale(kept), 'retained routes are marked stale')
   }
   await pair.startSpeaker()
   await pair.complete(upSince)
@@ -73,7 +75,7 @@ async function routerIsKilled(pair: Pair): Promise<void> {
   await pair.routesThat(are(KEPT))
 }
 
-/** Both sides enforce the hold time: who hears nothing for so long says so, and closes. */
+/** Tests hold timer expiry. Both sides enforce the hold time, report its expiry and close the session. */
 async function fallsSilent(pair: Pair): Promise<void> {
   const { upSince } = await pair.complete()
   await pair.says('hold time expired', () => pair.router.signal('SIGSTOP'))
@@ -91,18 +93,18 @@ async function weFallSilent(pair: Pair): Promise<void> {
   await pair.routesThat(are(KEPT))
 }
 
-/** How an operator ends the session with us for a reason, and lets it begin again. */
+/** Router commands that shut the session down with a message, and that enable it again. */
 const ENDED_BY: Readonly<Record<'frr' | 'bird' | 'gobgp', (us: string) => readonly [string, string]>> = {
   frr: (us) => {
     const into = `configure terminal\nrouter bgp ${THEIRS}`
     return [`${into}\nneighbor ${us} shutdown message maintenance`, `${into}\nno neighbor ${us} shutdown`]
   },
   bird: () => ['disable n0 "maintenance"', 'enable n0'],
-  // It begins again by itself.
+  // GoBGP restarts the session by itself, so the second command only shows the neighbor.
   gobgp: (us) => [`neighbor ${us} shutdown --reason maintenance`, `neighbor ${us}`],
 }
 
-/** RFC 8203: what the other side's operator has to say is in our log. */
+/** Tests that the router's shutdown communication (RFC 8203) appears in the speaker's log. */
 async function operatorEnds(pair: Pair): Promise<void> {
   const { kind } = pair
   assert(kind !== 'exabgp' && kind !== 'openbgpd')
@@ -114,7 +116,7 @@ async function operatorEnds(pair: Pair): Promise<void> {
   await pair.routesThat(are(KEPT))
 }
 
-/** Asked to stop, where the router would keep our routes: nothing is withdrawn, and the next process goes on. */
+/** Tests SIGTERM with graceful restart: no route is withdrawn, and the next process resumes the session. */
 async function handsOver(pair: Pair): Promise<void> {
   await pair.complete()
   await pair.stopSpeaker('SIGTERM')
@@ -124,7 +126,10 @@ async function handsOver(pair: Pair): Promise<void> {
   await pair.complete()
 }
 
-/** Routes are announced as ones to turn away from, withdrawn, and then the reason is told; all is back when that goes. */
+/**
+ * Tests excluding the node: routes are tagged GRACEFUL_SHUTDOWN and withdrawn, the reason is sent, and removing the
+ * label restores them.
+ */
 async function nodeLeaves(pair: Pair): Promise<void> {
   await pair.complete()
   pair.excluded(true)
@@ -137,7 +142,9 @@ async function nodeLeaves(pair: Pair): Promise<void> {
   await pair.routesThat((routes) => are(KEPT)(routes) && !routes.some(isToAvoid))
 }
 
-/** Asked to stop otherwise: routes are announced as ones to turn away from (RFC 8326), and then the reason is told. */
+/**
+ * Tests SIGTERM without graceful restart: routes are tagged GRACEFUL_SHUTDOWN (RFC 8326), and then the reason is sent.
+ */
 async function takesLeave(pair: Pair): Promise<void> {
   await pair.says('session down', () => pair.restartsGracefully(false))
   await pair.complete()
@@ -155,27 +162,27 @@ function isToAvoid({ communities }: SeenRoute): boolean {
 
 async function hears(pair: Pair, words: string): Promise<void> {
   const isTold = async () => (pair.router.log().includes(words) ? true : undefined)
-  await eventually(isTold, () => `it does not log our words. ${pair.router.log().slice(-2000)}`)
+  await eventually(isTold, () => `the router did not log the shutdown communication. ${pair.router.log().slice(-2000)}`)
 }
 
 type Step = readonly [title: string, step: (pair: Pair) => Promise<void>, except?: Kind]
 
-/** Those of a list follow each other; both lists go on at the same time, as most of it is waiting. */
+/** The steps of each list run in order. The lists run concurrently, because most of the time is spent waiting. */
 const STEPS: Readonly<Record<string, readonly Step[]>> = {
   a: [
-    ['routes come, change in place and go', changes],
-    ['routes are sent once more when they are asked for', refreshes, 'gobgp'],
-    ['the speaker is killed and started again', isKilled],
-    ['the router is killed and started again', routerIsKilled],
-    ["the router's operator ends it for a reason", operatorEnds, 'exabgp'],
-    ['the speaker falls silent', weFallSilent],
+    ['routes are added, updated and withdrawn without a session reset', changes],
+    ['the speaker resends its routes on ROUTE-REFRESH', refreshes, 'gobgp'],
+    ['the router retains routes while a killed speaker restarts', isKilled],
+    ['the speaker reconnects after the router is killed and restarted', routerIsKilled],
+    ["the speaker logs the router's shutdown communication and reconnects", operatorEnds, 'exabgp'],
+    ['the session recovers after the speaker is suspended past the hold time', weFallSilent],
   ],
   b: [
-    ['the router falls silent', fallsSilent],
-    ['the speaker stops, and the next one goes on', handsOver],
-    // ExaBGP cannot read the NOTIFICATION that ends a session, and then takes no other connection.
-    ['the node is to leave, and stays', nodeLeaves, 'exabgp'],
-    ['the speaker stops for good', takesLeave, 'exabgp'],
+    ['the speaker expires the hold timer of a suspended router and reconnects', fallsSilent],
+    ['SIGTERM with graceful restart leaves the routes in place for the next speaker', handsOver],
+    // ExaBGP cannot parse the NOTIFICATION that ends the session, and accepts no connection afterwards.
+    ['excluding the node drains its routes, and including it restores them', nodeLeaves, 'exabgp'],
+    ['SIGTERM without graceful restart drains the routes and sends a shutdown communication', takesLeave, 'exabgp'],
   ],
 }
 const PAIRS = KINDS.flatMap((kind) =>
@@ -183,9 +190,9 @@ const PAIRS = KINDS.flatMap((kind) =>
 )
 const scene = await BgpScene.build(PAIRS.flatMap(({ name }) => hostsOf(name)))
 
-await suite('a session that lives', { concurrency: PAIRS.length }, () => {
+await suite('BGP session life cycle', { concurrency: PAIRS.length }, () => {
   for (const { kind, name, steps } of PAIRS) {
-    test(`with ${name}`, async (context) => {
+    test(`BGP session life cycle with router ${name}`, async (context) => {
       const pair = new Pair(scene, kind, name)
       await pair.startRouter()
       await pair.startSpeaker()
@@ -193,7 +200,7 @@ await suite('a session that lives', { concurrency: PAIRS.length }, () => {
       for (const [title, step, except] of steps) {
         if (except === kind) continue
         await context.test(title, async () => {
-          assert.equal(isLost, false, 'the step before has failed')
+          assert.equal(isLost, false, 'the previous step failed')
           isLost = true
           await step(pair)
           isLost = false

@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('what becomes of sessions with routers of others (bgp-changes-cases.ts, in a sandbox)', async () => {
+test('BGP sessions with FRR, BIRD, GoBGP and ExaBGP handle route changes, restarts and shutdowns', async () => {
   await runScript([join(import.meta.dirname, 'bgp-changes-cases.ts')])
 })

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A second BGP daemon on the node, as a network plugin runs it. The router is BIRD with graceful restart, which gives
- * the session to whoever connects last. Each case has its own node and router. Run by bgp-conflict.test.ts with the
- * first case, and by bgp-conflict.long.test.ts with the argument `all`.
+ * Tests the speaker next to a second BGP daemon on the node, such as that of a CNI plugin. The router is BIRD with
+ * graceful restart, which gives the session to the last daemon that connects. Each case has its own node and router.
+ * bgp-conflict.test.ts runs the first case, and bgp-conflict.long.test.ts runs the others with the argument `all`.
  */
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
@@ -22,7 +22,7 @@ const ATTEMPTS_MS = 1500
 type Variant = Readonly<{
   title: string
   family?: 'ipv6' | 'link-local'
-  /** Who opens the other daemon's connection. Default: the daemon. */
+  /** The router opens the connection to the other daemon. By default the daemon opens it. */
   isDialledByRouter?: true
   routerPort?: number
   daemonPort?: number
@@ -48,7 +48,7 @@ function createBird(host: string): Bird {
   return bird
 }
 
-/** The configuration of a BIRD with one session for each of `sessions`. */
+/** Returns a BIRD configuration with one BGP protocol per entry of `sessions`. */
 function formatConfig(host: string, sessions: readonly string[], more = ''): string {
   const channel = 'graceful restart on; connect delay time 1; connect retry time 1; error wait time 1, 1;'
   const ipv4 = 'ipv4 { import all; export where source = RTS_STATIC; extended next hop on; };'
@@ -80,7 +80,7 @@ async function waitForRoute(router: Router, prefix: string): Promise<void> {
   await eventually(hasRoute, () => `the router has no route to ${prefix}: ${router.describe()}`)
 }
 
-/** The addresses and ports of the established TCP connections of a host. */
+/** Returns the addresses and ports of a host's established TCP connections. */
 async function listConnections(host: string): Promise<string[]> {
   const table = await scene.host(host).run(['ss', '-Htn', 'state', 'established'])
   return table.split('\n').flatMap((line) => line.trim().split(/\s+/).slice(2))
@@ -131,19 +131,19 @@ async function runVariant(name: string, variant: Variant): Promise<void> {
   assert.equal(warnings.length, 1)
   assert.match(warnings[0]?.msg ?? '', /another process on this node has a BGP connection .* spec\.sourceAddress/)
 
-  // This is how MetalLB's FRR ends during a migration.
+  // MetalLB's FRR container ends like this during a migration.
   await daemon.stop('SIGKILL')
   await waitForRoute(router, SERVICE_ROUTE)
 }
 
 await suite('a second BGP daemon on the node', { concurrency: 3 }, () => {
   for (const [index, variant] of VARIANTS.entries()) {
-    test(`the speaker stays down until the other session ends: ${variant.title}`, () =>
+    test(`the speaker does not connect while another daemon has a session with the router (${variant.title})`, () =>
       runVariant(`v${index}`, variant))
   }
   if (!isAll) return
 
-  test('the advised sourceAddress gives both daemons a session, although the other one listens on port 179', async () => {
+  test('a separate sourceAddress gives both daemons a session, even if the other daemon listens on port 179', async () => {
     const sourceAddress = '192.168.1.201'
     await scene.host('source').run(['ip', 'address', 'add', `${sourceAddress}/24`, 'dev', 'eth0'])
     const router = createBird('source-r')
@@ -156,7 +156,7 @@ await suite('a second BGP daemon on the node', { concurrency: 3 }, () => {
     assert((await router.command('show route')).includes(POD_NETWORK))
   })
 
-  test('the speaker warns of a session that appears beside its own, and keeps its own', async () => {
+  test("the speaker warns about another daemon's session that appears later, and keeps its own", async () => {
     const router = createBird('later-r')
     const ours = `local port 1179 as ${THEIRS}; neighbor ${scene.ipv4('later')} port 1179 as ${OURS}; passive on;`
     const theirs = `local as ${THEIRS}; neighbor ${scene.ipv4('later')} as ${OURS};`
@@ -171,7 +171,7 @@ await suite('a second BGP daemon on the node', { concurrency: 3 }, () => {
     await waitFor(({ conflict }) => conflict === null)
   })
 
-  test('a passive speaker accepts the router only after the other session has ended', async () => {
+  test("a passive speaker accepts the router only after the other daemon's session has ended", async () => {
     const router = createBird('accept-r')
     const dialling = `local port 1179 as ${THEIRS}; neighbor ${scene.ipv4('accept')} port 1179 as ${OURS};`
     await router.startWith(formatConfig('accept-r', [routerSession(scene.ipv4('accept')), dialling]))
@@ -185,7 +185,7 @@ await suite('a second BGP daemon on the node', { concurrency: 3 }, () => {
     await waitForRoute(router, SERVICE_ROUTE)
   })
 
-  test('the connection of a killed speaker is no conflict, even if the router cannot acknowledge its end', async () => {
+  test("a killed speaker's lingering connection is not reported as a session conflict", async () => {
     const router = createBird('restart-r')
     await router.startWith(formatConfig('restart-r', [routerSession(scene.ipv4('restart'))]))
     const spec = { peerAddress: scene.ipv4('restart-r'), enableGracefulRestart: true }

@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('session conflicts in both directions and families, and on other ports (bgp-conflict-cases.ts)', async () => {
+test("the speaker detects another daemon's BGP session in both directions, both IP families and on custom ports", async () => {
   await runScript([join(import.meta.dirname, 'bgp-conflict-cases.ts'), 'all'])
 })

@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('the speaker leaves the BGP session of another daemon alone (bgp-conflict-cases.ts)', async () => {
+test('the speaker does not displace the BGP session of another daemon on the node', async () => {
   await runScript([join(import.meta.dirname, 'bgp-conflict-cases.ts')])
 })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A peer that sends wrong messages to our speaker, beside one that is good. Run by bgp-hostile.test.ts. */
+/**
+ * Tests the speaker against a peer that sends malformed BGP messages, alongside a well-behaved peer.
+ * bgp-malformed.test.ts runs this file.
+ */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { suite, test } from 'node:test'
@@ -22,12 +25,12 @@ import { BgpScene, eventually } from './bgp-scene.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../bin/metallb')
 const FIRST_PORT = 2000
-/** Of a session that fails again and again, each one after a longer while. */
+/** Number of connection attempts to observe for a session that keeps failing, with growing backoff. */
 const LEAST_ATTEMPTS = 5
 
 const scene = await BgpScene.build(['node', 'hostile', 'good'])
 const scripts = HOSTILE_ROWS.map(scriptOf)
-assert.equal(Buffer.from(OUR_ADDRESS, 'hex').join('.'), scene.ipv4('node'), 'rows know our address')
+assert.equal(Buffer.from(OUR_ADDRESS, 'hex').join('.'), scene.ipv4('node'), "the test messages use the node's address")
 
 function scriptOf([name, sent]: HostileRow, index: number): Script {
   const open = isGraceful(sent) ? GRACEFUL_OPEN : GOOD_OPEN
@@ -62,7 +65,7 @@ await hostile.said('ready', 20_000)
 const speaker = await scene.speaker('node')
 const runDirectory = join(sandboxDirectory() ?? '', 'run-node')
 
-/** What our speaker tells of the peer of a row. */
+/** Status that the speaker reports for the peer of one case. */
 type HostileView = Readonly<{
   name: string
   state: string
@@ -75,18 +78,18 @@ async function hostileView(index: number): Promise<HostileView> {
   const question = [LAUNCHER, 'peers', `hostile-${FIRST_PORT + index}`, '-o', 'json', '--run-dir', runDirectory]
   const { peers }: { peers: readonly HostileView[] } = JSON.parse(await run(question))
   const [found] = peers
-  assert(found, `our speaker has no peer for row ${index}`)
+  assert(found, `the speaker has no peer for case ${index}`)
   return found
 }
 
-/** All that came of one row so far. */
+/** Returns all outcomes that the scripted peer has printed for one case so far. */
 function outcomesOf(name: string): readonly Outcome[] {
   const lines = scene.logOf(hostile).split('\n').slice(0, -1)
   const outcomes = lines.flatMap((line): Outcome[] => (line.startsWith('{') ? [JSON.parse(line)] : []))
   return outcomes.filter((outcome) => outcome.name === name)
 }
 
-/** What came of the first connection. */
+/** Returns the result of a case's first connection, or undefined if there is none yet. */
 function verdictOf(name: string): Verdict | undefined {
   for (const outcome of outcomesOf(name)) {
     if (outcome.type === 'answered') return 'kept'
@@ -95,7 +98,7 @@ function verdictOf(name: string): Verdict | undefined {
   return undefined
 }
 
-/** Since when the session with the good peer is up. */
+/** Waits for the session with the well-behaved peer and returns the time since which it is up. */
 async function goodSession(): Promise<string> {
   const { upSince } = await eventually(upSession, () => good.describe())
   return upSince
@@ -106,10 +109,13 @@ async function upSession(): Promise<SeenSession | undefined> {
   return session.isUp ? session : undefined
 }
 
-/** Pauses of 0, 1, 2 and 4 s, less a quarter of jitter. A busy machine makes them longer, and notices a connection late. */
+/**
+ * Backoffs of 0, 1, 2 and 4 s, less 25 % jitter and some slack. A loaded machine lengthens them and may record a
+ * connection late.
+ */
 const LEAST_PAUSES_MS = [0, 700, 1400, 2900]
 
-await suite('a peer that sends wrong messages', () => {
+await suite('BGP speaker with a peer that sends malformed messages', () => {
   for (const [name, , verdict] of HOSTILE_ROWS) {
     test(name, async () => {
       const found = await eventually(
@@ -120,7 +126,7 @@ await suite('a peer that sends wrong messages', () => {
     })
   }
 
-  test('prefixes without the attributes that belong to them are withdrawn, not announced', async () => {
+  test('prefixes that lack mandatory attributes are treated as withdrawn', async () => {
     const withdrawn = new Map<string, number>()
     for (const [index, [name, sent]] of HOSTILE_ROWS.entries()) {
       if (!/prefixes without|^no (?:attributes|ORIGIN)/.test(name)) continue
@@ -137,7 +143,7 @@ await suite('a peer that sends wrong messages', () => {
     assert.deepEqual([...withdrawn.values()], [1, 1, 2, 2, 1], JSON.stringify([...withdrawn]))
   })
 
-  test('the speaker lives, and so does the session with a good peer', async () => {
+  test('the speaker backs off from failing peers and keeps its session with a well-behaved peer', async () => {
     const upSince = await goodSession()
     const failing = HOSTILE_ROWS.filter(([, , verdict]) => verdict !== 'kept').map(([name]) => name)
     const tries = () => failing.map((name) => outcomesOf(name).filter(({ type }) => type === 'connected'))
@@ -146,7 +152,7 @@ await suite('a peer that sends wrong messages', () => {
     for (const connected of tries()) {
       const gaps = connected.slice(1).map(({ atMs }, at) => atMs - (connected[at]?.atMs ?? 0))
       const isPaused = LEAST_PAUSES_MS.every((leastMs, at) => (gaps[at] ?? 0) >= leastMs)
-      assert.ok(isPaused, `attempts come less and less often: ${gaps.join(', ')} ms`)
+      assert.ok(isPaused, `connection attempts do not back off: ${gaps.join(', ')} ms`)
     }
     assert.match(speaker.describe(), / is running; /)
     assert.equal(await goodSession(), upSince)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A BGP peer that sends what it is told to, however wrong: a port for each row of its argument, the JSON list of
- * `Script`s. It prints what comes of each, one JSON line an `Outcome`.
+ * Scripted BGP peer that sends arbitrary, possibly malformed bytes. Its argument is a JSON list of scripts, and it
+ * listens on one port per script. It prints each outcome as a JSON line.
  */
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
@@ -10,15 +10,18 @@ import { setImmediate } from 'node:timers/promises'
 export type Script = Readonly<{
   name: string
   port: number
-  /** In hexadecimal: what it opens with. */
+  /** First message to send, in hex. */
   open: string
-  /** What it sends once the session is up and all routes have come; empty: the OPEN is the matter. */
+  /** Bytes to send, in hex, once the session is up and all routes have arrived. Empty if the case tests the OPEN. */
   bytes: string
-  /** One byte in a segment. */
+  /** Send one byte per TCP segment. */
   isDripping?: boolean
 }>
 
-/** `answered`: the session lives, and sent its routes once more; `told`: a NOTIFICATION came. */
+/**
+ * Event on a scripted connection. Type `answered` means that the session survived and the speaker resent its routes.
+ * Type `told` means that a NOTIFICATION arrived.
+ */
 export type Outcome = Readonly<{ name: string; atMs: number }> &
   (
     | Readonly<{ type: 'connected' | 'established' | 'answered' | 'closed' }>
@@ -27,11 +30,11 @@ export type Outcome = Readonly<{ name: string; atMs: number }> &
 
 const [OPEN, UPDATE, NOTIFICATION, KEEPALIVE] = [1, 2, 3, 4]
 const HEADER_BYTES = 19
-/** Nothing but two lengths of zero. */
+/** Size of an End-of-RIB marker: an UPDATE with only two zero length fields. */
 const END_OF_RIB_BYTES = 23
 const MARKER = 'ff'.repeat(16)
 const KEEPALIVE_MESSAGE = Buffer.from(`${MARKER}001304`, 'hex')
-/** Of IPv4 unicast. */
+/** ROUTE-REFRESH for IPv4 unicast. */
 const REFRESH_MESSAGE = Buffer.from(`${MARKER}00170500010001`, 'hex')
 
 class Conversation {
@@ -44,7 +47,7 @@ class Conversation {
     this.#script = script
     this.#socket = socket
     socket.on('data', (bytes) => this.#take(bytes))
-    socket.on('error', () => {}) // `close` follows
+    socket.on('error', () => {}) // A `close` event follows.
     socket.on('close', () => tell(script, { type: 'closed' }))
     tell(script, { type: 'connected' })
     socket.write(Buffer.from(script.open, 'hex'))

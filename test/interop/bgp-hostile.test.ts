@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('a peer that sends wrong messages (bgp-hostile-cases.ts, in a sandbox)', async () => {
+test('the speaker handles malformed BGP messages as RFC 4271 and RFC 7606 require', async () => {
   await runScript([join(import.meta.dirname, 'bgp-hostile-cases.ts')])
 })

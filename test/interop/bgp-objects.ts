@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Objects that the speakers of the BGP tests read, as a cluster would hold them. */
+/** Builders for the Kubernetes objects that the speakers read in the BGP interoperability tests. */
 
 export type Manifest = Readonly<Record<string, unknown>>
 
 const NAMESPACE = 'metallb-system'
-/** Pools hold all addresses that a test may give its Services. */
+/** Pool ranges that cover every address that a test may assign to a Service. */
 const POOL = ['198.51.100.0/24', '203.0.113.0/24', 'fd11::/64']
 
 export function node(name: string, address: string, labels: Readonly<Record<string, string>> = {}): Manifest {
@@ -16,24 +16,26 @@ export function pool(): Manifest {
   return metallb('v1beta1', 'IPAddressPool', 'pool', { addresses: POOL })
 }
 
-/** A BGPPeer. */
+/** Returns a BGPPeer manifest. */
 export function peer(name: string, spec: object): Manifest {
   return metallb('v1beta2', 'BGPPeer', name, spec)
 }
 
-/** A BGPAdvertisement. */
+/** Returns a BGPAdvertisement manifest. */
 export function advertisement(name: string, spec: object = {}): Manifest {
   return metallb('v1beta1', 'BGPAdvertisement', name, spec)
 }
 
-/** The password of a BGPPeer that names it. */
+/** Returns a basic-auth Secret for a BGPPeer's `passwordSecret`. */
 export function secret(name: string, password: string): Manifest {
   const metadata = { name, namespace: NAMESPACE }
   const data = { password: Buffer.from(password).toString('base64') }
   return { apiVersion: 'v1', kind: 'Secret', metadata, type: 'kubernetes.io/basic-auth', data }
 }
 
-/** A Service that has its addresses already, with an endpoint on `on`. */
+/**
+ * Returns a Service with the given addresses already assigned, and an EndpointSlice with one endpoint on `nodeName`.
+ */
 export function service(name: string, ips: readonly string[], on = 'elsewhere'): Manifest[] {
   const metadata = { name, namespace: 'default', labels: { app: name } }
   return [

@@ -1,30 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A router of others and a node of ours with one session between them, of both families, whose life a test looks at. */
+/** Fixture with one dual-stack BGP session between a speaker and a third-party router. */
 import type { Program } from '../../lab/program.ts'
 import type { Kind, Router, SeenRoute, SeenSession } from '../../lab/routers/router.ts'
 import { advertisement, node, peer, pool, service } from './bgp-objects.ts'
 import { type BgpScene, eventually } from './bgp-scene.ts'
 
-/** Short, and yet long enough for a machine that is busy. */
+/** Short, yet long enough for a loaded machine. */
 const HOLD_S = 6
-/** On a machine that is busy, programs take seconds to start. */
+/** Processes take seconds to start on a loaded machine. */
 const PATIENCE_MS = 30_000
-/** Long enough to be seen. */
+/** Long enough for a test to observe the drain. */
 const DRAIN_S = 5
 const EXCLUDE_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers'
-/** Our AS, and the router's. */
+/** AS numbers of the node and of the router. */
 export const [OURS, THEIRS] = [64_500, 64_501]
 
-/** Where a pair's router runs, and where our speaker does. */
+/** Returns the names of the router's host and the speaker's host for a session fixture. */
 export function hostsOf(name: string): [string, string] {
   return [name, `by-${name}`]
 }
 
-/** What the kind's router and its speaker have together. */
+/** A speaker and a router of the given kind, configured to peer with each other. */
 export class Pair {
   readonly kind: Kind
   readonly router: Router
-  /** Our address, and the router's. */
+  /** IPv4 address of the node. */
   readonly us: string
   readonly them: string
   #speaker: Program | null = null
@@ -32,13 +32,13 @@ export class Pair {
   readonly #node: string
   readonly #manifests: string
 
-  /** On the hosts of this name's, `hostsOf`; nothing runs yet. */
+  /** Writes the manifests for the hosts named by `getSessionHostNames`. No process is started yet. */
   constructor(scene: BgpScene, kind: Kind, name: string) {
     const [routerHost, nodeHost] = hostsOf(name)
     this.kind = kind
     this.#scene = scene
     this.#node = nodeHost
-    // Without zebra bgpd refuses next hops on the link.
+    // Without zebra, bgpd rejects on-link next hops.
     this.router = scene.router(kind, routerHost, ['zebra'])
     this.us = scene.ipv4(nodeHost)
     this.them = scene.ipv4(routerHost)
@@ -50,13 +50,13 @@ export class Pair {
     this.advertise({ communities: ['64500:1'] })
   }
 
-  /** The BGPPeer: whether the router is to keep our routes while we restart. */
+  /** Writes the BGPPeer with graceful restart enabled or disabled. */
   restartsGracefully(enabled: boolean): void {
     const session = { myASN: OURS, peerASN: THEIRS, peerAddress: this.them, dualStackAddressFamily: true }
     this.write('peer', [peer('router', { ...session, gracefulRestart: { enabled, restartTime: '30s' } })])
   }
 
-  /** The Node: whether it carries the label by which it is to announce nothing. */
+  /** Writes the Node with or without the exclude-from-external-load-balancers label. */
   excluded(isExcluded: boolean): void {
     this.write('node', [node(this.#node, this.us, isExcluded ? { [EXCLUDE_LABEL]: '' } : {})])
   }
@@ -86,7 +86,9 @@ export class Pair {
     })
   }
 
-  /** The session once it is up, another one than `before`, and End-of-RIB has come for both families. */
+  /**
+   * Waits for an established session whose `upSince` differs from `before` and that has End-of-RIB for both families.
+   */
   async complete(before = ''): Promise<SeenSession> {
     return await this.sessionThat(({ isUp, endOfRib, upSince }) => isUp && endOfRib.length === 2 && upSince !== before)
   }
@@ -109,7 +111,7 @@ export class Pair {
     return await eventually(probe, () => `${JSON.stringify(seen)} of ${this.describe()}`)
   }
 
-  /** Resolves when it has ended. */
+  /** Sends the signal to the speaker and waits until it has exited. */
   async stopSpeaker(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     this.#speaker?.signal(signal)
     await this.#speaker?.ended()
@@ -119,15 +121,15 @@ export class Pair {
     this.#speaker?.signal(signal)
   }
 
-  /** Does something, and waits for our log to hold one more line with a word. */
+  /** Runs the action and waits for a new line in the speaker's log that contains the text. */
   async says(word: string, act: () => void | Promise<void>): Promise<void> {
     const before = this.said(word).length
     await act()
     const isSaid = async () => (this.said(word).length > before ? true : undefined)
-    await eventually(isSaid, () => `we do not say ${word}. ${this.describe()}`, PATIENCE_MS)
+    await eventually(isSaid, () => `the speaker did not log ${word}. ${this.describe()}`, PATIENCE_MS)
   }
 
-  /** Lines of our log that hold a word. */
+  /** Returns the lines of the speaker's log that contain the text. */
   said(word: string): readonly string[] {
     if (!this.#speaker) return []
     return this.#scene

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Where packets go: by equal paths over three nodes, past a node that dies and over the restart of a speaker; and sessions
- * that take another way than the switch. Run by bgp-paths.test.ts.
+ * Tests forwarding with ECMP over three nodes, through a node failure and a speaker restart, and multihop, VRF and
+ * unnumbered sessions. bgp-forwarding.test.ts runs this file.
  */
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
@@ -33,7 +33,9 @@ const { scene, router } = await buildPaths()
 const client = scene.host('client')
 const ROUND = 24
 
-/** The node that answers a request of the client, each time on another connection; or what went wrong. */
+/**
+ * Sends a request from the client on a new connection. Returns the node that served it, or the reason for the failure.
+ */
 async function ask(): Promise<string> {
   const answer = await client.fetch(`http://${ADDRESS}/`, 1000)
   if (!answer.ok) return answer.reason
@@ -47,17 +49,17 @@ async function askOften(): Promise<ReadonlySet<string>> {
   return answers
 }
 
-/** Waits until these nodes, all of them and no other, answer. */
+/** Waits until requests are served by exactly these nodes. */
 async function answeredBy(nodes: readonly string[]): Promise<void> {
   let seen: ReadonlySet<string> = new Set()
   const isSo = async () => {
     seen = await askOften()
     return [...seen].toSorted().join(' ') === nodes.join(' ') ? true : undefined
   }
-  await eventually(isSo, () => `answers: ${[...seen].join(', ')}; ${router.describe()}`)
+  await eventually(isSo, () => `responses: ${[...seen].join(', ')}; ${router.describe()}`)
 }
 
-// Two routers have this address: one behind the switch, by a route of its own, and one on node-1's link `blue`.
+// Two routers have this address: one on the switch, reached by a host route, and one on node-1's link `blue`.
 await link(
   scene,
   { host: 'node-1', link: 'blue', address: `${BLUE_NODE}/30` },
@@ -118,12 +120,12 @@ async function dialled(): Promise<readonly (string | null)[]> {
 }
 
 function sessions(): void {
-  test('multihop with GTSM over a router in between: BIRD', async () => hasRoute(farBird, scene.ipv4('node-1')))
-  test('multihop over a router in between: FRR', async () => hasRoute(farFrr, scene.ipv4('node-1')))
-  test('vrf: bound to a device, where the routing table leads to another router of that address', async () => {
+  test('a multihop BGP session with GTSM delivers routes to BIRD', async () => hasRoute(farBird, scene.ipv4('node-1')))
+  test('a multihop BGP session delivers routes to FRR', async () => hasRoute(farFrr, scene.ipv4('node-1')))
+  test('a BGPPeer with vrf binds to that device although the main routing table leads to another router', async () => {
     await hasRoute(blue, BLUE_NODE)
   })
-  test('unnumbered: FRR has IPv4 by our link-local address, and keeps it when a stranger says he is the router', async () => {
+  test('an unnumbered session gives FRR IPv4 routes and survives rogue router advertisements', async () => {
     await hasRoute(bare, await linkLocal('node-1', 'bare'))
     const stranger = new Tap('node', ['ip', 'netns', 'exec', 'bare'])
     await stranger.ready
@@ -131,7 +133,7 @@ function sessions(): void {
     for (const from of [known, STRANGER]) {
       const address = parseIp(from)
       assert(address)
-      // A router that will be none in a second, and another one.
+      // Forge a lifetime of 1 s for the real router, and advertise a second router.
       const message = `8600 0000 40 00 ${from === known ? '0001' : '0708'} 00000000 00000000`
       stranger.send(frame({ from: toHex(ipBytes(address)), message }))
     }
@@ -175,7 +177,7 @@ async function speakerIsKilled(): Promise<void> {
   const before = answers.length
   await eventually(
     async () => (answers.length > before + ROUND ? true : undefined),
-    () => 'no answers',
+    () => 'no responses',
   )
   const meanwhile = answers.slice(before)
   await scene.speaker('node-1', { flags: ['--bgp-listen', ':179'] })
@@ -188,7 +190,7 @@ async function speakerIsKilled(): Promise<void> {
   over.abort()
   await asking
   assert.deepEqual([...new Set(answers)].toSorted(), NODES)
-  assert.ok(meanwhile.includes('node-1'), 'the node of the dead speaker goes on to serve')
+  assert.ok(meanwhile.includes('node-1'), 'the node keeps serving while its speaker is dead')
 }
 
 async function nodeDies(): Promise<void> {
@@ -198,10 +200,10 @@ async function nodeDies(): Promise<void> {
   await answeredBy(NODES)
 }
 
-// One after the other: what is started here ends with the last of them.
-await suite('ways of sessions and of packets', () => {
-  void suite('ways of sessions', { concurrency: 4 }, sessions)
-  test('traffic spreads over all nodes', async () => answeredBy(NODES))
-  test('a speaker is killed and started again: the router keeps forwarding, no request is lost', speakerIsKilled)
-  test('a node dies: the rest carries, and all do when it is back', nodeDies)
+// The tests run in sequence under one suite, because the fixture's processes are stopped when it ends.
+await suite('BGP sessions and forwarding', () => {
+  void suite('multihop, VRF and unnumbered sessions', { concurrency: 4 }, sessions)
+  test('ECMP spreads traffic over all nodes', async () => answeredBy(NODES))
+  test('graceful restart loses no request while a speaker is killed and restarted', speakerIsKilled)
+  test('traffic moves to the remaining nodes when a node fails, and returns when it recovers', nodeDies)
 })

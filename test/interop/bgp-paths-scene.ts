@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Three nodes and a router that forwards, on one switch; behind the router a client and two more routers; and two links
- * of node-1's own, to a router each. All of it for bgp-paths-cases.ts.
+ * Topology for bgp-forwarding-cases.ts. Three nodes and a forwarding router share a switch. A client and two more
+ * routers are behind that router. node-1 has two extra links, each to one more router.
  */
 import { run } from '../../lab/command.ts'
 import { Frr } from '../../lab/routers/frr.ts'
@@ -12,12 +12,15 @@ import { BgpScene, eventually } from './bgp-scene.ts'
 export const NODES = ['node-1', 'node-2', 'node-3'] as const
 export const ADDRESS = '198.51.100.1'
 export const PREFIX = `${ADDRESS}/32`
-/** Ours, and that of all routers. */
+/** AS numbers of the nodes and of all routers. */
 export const [OURS, THEIRS] = [64_500, 64_501]
-/** Both ends of node-1's link to the router that has the same address as one on the other side of the switch. */
+/**
+ * Addresses of node-1's VRF link. Its router's address is also reachable through the switch, where it belongs to
+ * another router.
+ */
 export const [BLUE_NODE, BLUE_ROUTER] = ['10.8.0.1', '10.8.0.2']
 
-/** A pair of interfaces with an address each, in hosts by their names. */
+/** One end of a veth pair: the host, the interface name and an optional address. */
 type End = Readonly<{ host: string; link: string; address?: string }>
 
 export async function link(scene: BgpScene, ...ends: readonly [End, End]): Promise<void> {
@@ -30,14 +33,14 @@ export async function link(scene: BgpScene, ...ends: readonly [End, End]): Promi
   }
 }
 
-/** Puts a host behind the router, in a network of its own: `10.9.N.2`, with the router at `10.9.N.1`. */
+/** Attaches a host behind the router on its own subnet: the host is `10.9.N.2` and the router is `10.9.N.1`. */
 async function putBehind(scene: BgpScene, name: string, number: number): Promise<void> {
   const near = { host: 'router', link: name, address: `10.9.${number}.1/24` }
   await link(scene, near, { host: name, link: 'side', address: `10.9.${number}.2/24` })
   await scene.host(name).run(['ip', 'route', 'add', 'default', 'via', `10.9.${number}.1`])
 }
 
-/** Network and programs but for our speakers. */
+/** Builds the network and starts the backends and the ECMP router. The speakers are not started. */
 export async function buildPaths(): Promise<{ scene: BgpScene; router: Frr }> {
   const scene = await BgpScene.build(['router', ...NODES, 'client', 'far-bird', 'far-frr', 'blue', 'bare'])
   const via = scene.ipv4('router')
@@ -56,7 +59,7 @@ export async function buildPaths(): Promise<{ scene: BgpScene; router: Frr }> {
   const plans = NODES.map((name) => neighborOf(scene, name, { localAddress: via, holdS: 3 }))
   const many = [' address-family ipv4 unicast', '  maximum-paths 4', ' exit-address-family']
   await router.start({ asn: THEIRS, routerId: via, neighbors: plans, extra: many })
-  if (!(router instanceof Frr)) throw new Error('it is one of FRR')
+  if (!(router instanceof Frr)) throw new Error('expected an FRR router')
   return { scene, router }
 }
 
@@ -72,7 +75,10 @@ export function neighborOf(
 
 const on = (name: string): object => ({ nodeSelectors: [{ matchLabels: { name } }] })
 
-/** Peers of node-1 by their names, beside the router that all nodes have. */
+/**
+ * Returns the cluster's manifests: every node peers with the shared router, and node-1 also with `extraPeers`, keyed by
+ * name.
+ */
 export function objects(scene: BgpScene, own: Readonly<Record<string, object>>): Manifest[] {
   const session = { myASN: OURS, peerASN: THEIRS }
   const common = { ...session, peerAddress: scene.ipv4('router'), holdTime: '3s' }
@@ -87,7 +93,7 @@ export function objects(scene: BgpScene, own: Readonly<Record<string, object>>):
   ]
 }
 
-/** Waits for a router to have the route, by next hops that include this one. */
+/** Waits until the router has a route to the Service whose next hops include `nextHop`. */
 export async function hasRoute(router: Router, nextHop: string): Promise<void> {
   let seen: unknown
   const isSo = async (): Promise<true | undefined> => {
@@ -98,7 +104,7 @@ export async function hasRoute(router: Router, nextHop: string): Promise<void> {
   await eventually(isSo, () => `${router.name} shows ${JSON.stringify(seen)}. ${router.describe()}`)
 }
 
-/** Plugs a host's cable in, or pulls it. */
+/** Sets a host's switch port up or down. */
 export async function setCable(name: string, state: 'up' | 'down'): Promise<void> {
   await run(['ip', 'link', 'set', name, state])
 }

@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('ways of sessions and of packets (bgp-paths-cases.ts, in a sandbox)', async () => {
+test('routers forward traffic by ECMP and accept multihop, VRF and unnumbered BGP sessions', async () => {
   await runScript([join(import.meta.dirname, 'bgp-paths-cases.ts')])
 })

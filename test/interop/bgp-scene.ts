@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the BGP cases share: hosts on one switch with an address of each family, routers of others in some of them and
- * our speaker in others. All of it lives in the sandbox that this process is in, and goes with it.
+ * Shared fixture for the BGP interoperability tests: dual-stack hosts on one switch that run third-party routers or
+ * speakers. Everything is created inside this process's sandbox and is destroyed with it.
  */
 import assert from 'node:assert/strict'
 import { chmodSync, existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -26,18 +26,21 @@ import type { Manifest } from './bgp-objects.ts'
 const LAUNCHER = join(import.meta.dirname, '../../bin/metallb')
 const READY_MS = 60_000
 const POLL_MS = 100
-/** Where routers keep their files: in the sandbox's own /run, since some run as users of theirs. */
+/** Routers keep their files in the sandbox's private /run, because some of them run as dedicated users. */
 const ROUTERS = '/run/routers'
-/** Debian's package of each program. */
+/** Debian package that provides each required binary. */
 const TOOLS = { vtysh: 'frr', bird: 'bird2', gobgpd: 'gobgpd', gobgp: 'gobgpd', exabgp: 'exabgp', bgpctl: 'openbgpd' }
 
 export type SpeakerPlan = Readonly<{
   flags?: readonly string[]
-  /** A directory of manifests beside the scene's own. */
+  /** Manifest directory to use instead of the fixture's default one. */
   manifests?: string
 }>
 
-/** Asks again and again, with a pause as some answers cost a process; throws NotObserved at the deadline. */
+/**
+ * Polls `probe` until it returns a defined value, and returns that value. Polls are spaced because some of them spawn a
+ * process. Throws `NotObserved` at the deadline.
+ */
 export async function eventually<T>(
   probe: () => Promise<T | undefined>,
   otherwise: () => string | Promise<string>,
@@ -65,18 +68,22 @@ export class BgpScene {
     mkdirSync(ROUTERS)
   }
 
-  /** Hosts of these names, numbered from `192.168.1.11` and `fd00::b` on. Once in a sandbox; what `atEnd` is given ends its programs. */
+  /**
+   * Creates hosts with the given names, numbered from `192.168.1.11` and `fd00::b`. Call it once per sandbox.
+   * `registerCleanup` receives a function that kills all started processes.
+   */
   static async build(names: readonly string[], atEnd: (end: () => Promise<void>) => void = after): Promise<BgpScene> {
     const directory = sandboxDirectory()
-    assert(directory, 'this file is run by a test of its own, in a sandbox')
+    assert(directory, 'this file must be run in a sandbox by its .test.ts file')
     for (const [tool, name] of Object.entries(TOOLS)) {
       const isInstalled = SEARCH_PATH.split(':').some((folder) => existsSync(join(folder, tool)))
       assert(isInstalled, `these tests need ${tool}: apt-get install ${name}`)
     }
     await settleIn()
-    // FRR keeps what a crash would need there, wherever its other files are.
+    // FRR writes crash data to /var/tmp regardless of its other paths.
     await run(['mount', '-t', 'tmpfs', 'lab', '/var/tmp'])
-    process.channel?.unref() // the launcher may wait for us, not we for it
+    // The launcher may wait for this process, but the IPC channel must not keep this process alive.
+    process.channel?.unref()
     const hosts = await buildNetwork(names.map((name, index) => hostPlan(name, 11 + index)))
     await Promise.all(hosts.map((host) => giveIpv6(host)))
     const scene = new BgpScene(directory, hosts)
@@ -98,7 +105,9 @@ export class BgpScene {
     return ipv6Of(this.host(name))
   }
 
-  /** A router on that host, yet to be started; of FRR's daemons, `beside` bgpd. */
+  /**
+   * Creates a router on the host without starting it. `extraDaemons` lists the FRR daemons to run in addition to bgpd.
+   */
   router(kind: Kind, hostName: string, beside: readonly ('zebra' | 'bfdd')[] = []): Router {
     const directory = join(ROUTERS, hostName)
     mkdirSync(directory, { recursive: true })
@@ -108,12 +117,12 @@ export class BgpScene {
     return router
   }
 
-  /** The directory of manifests of this name. */
+  /** Returns the path of the manifest directory with the given name. */
   manifests(name = 'manifests'): string {
     return join(this.#directory, name)
   }
 
-  /** Puts these objects there, at once and whole, in place of those that were under this name. */
+  /** Atomically replaces the manifest file `name` with a list of the given objects. */
   write(name: string, objects: readonly Manifest[], directory = this.manifests()): void {
     mkdirSync(directory, { recursive: true })
     const incoming = `${directory}.incoming`
@@ -125,7 +134,7 @@ export class BgpScene {
     rmSync(join(directory, `${name}.json`))
   }
 
-  /** Starts our speaker on that host; resolves when it is ready. Its run directory outlives it. */
+  /** Starts a speaker on the host and resolves when it is ready. Its run directory persists across restarts. */
   async speaker(hostName: string, { flags = [], manifests = this.manifests() }: SpeakerPlan = {}): Promise<Program> {
     const place = ['--node-name', hostName, '--run-dir', join(this.#directory, `run-${hostName}`)]
     const command = [LAUNCHER, 'speaker', '--manifests', manifests, '--log-level', 'debug', ...place, ...flags]
@@ -136,14 +145,14 @@ export class BgpScene {
     return program
   }
 
-  /** Another program on a host; its log is that of its name. */
+  /** Starts an arbitrary command on a host. Its output goes to a log file named after `name`. */
   start(hostName: string, name: string, command: readonly string[]): Program {
     const program = new Program({ name, command, host: this.host(hostName) }, this.#directory)
     this.#running.push(program)
     return program
   }
 
-  /** All that a program of ours has said. */
+  /** Returns everything that a process has logged so far. */
   logOf(program: Program): string {
     return readText(join(this.#directory, `${program.name}.log`)) ?? ''
   }
@@ -175,7 +184,7 @@ function hostPlan(name: string, last: number): HostPlan {
   return { name, address: `192.168.1.${last}`, mac, ownAddresses: [], routes: [], settings: {} }
 }
 
-/** Its one global address: routers of the lab advertise the network, and nobody is to make an address of that. */
+/** Gives the host its only global IPv6 address. SLAAC is disabled, because the test routers advertise the prefix. */
 async function giveIpv6(host: Host): Promise<void> {
   await host.run(['sh', '-ec', 'echo 0 > /proc/sys/net/ipv6/conf/eth0/autoconf'])
   await host.run(['ip', 'address', 'add', `${ipv6Of(host)}/64`, 'dev', 'eth0', 'nodad'])

@@ -1,32 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sessions that each of the five routers is to have with our speaker: what both are told, and the routes that the router
- * then shows of a Service with the addresses 198.51.100.7 and fd11::7.
+ * Table of BGP sessions to test with each of the five routers: the configuration of both sides, and the routes that the
+ * router must then show for a Service with the addresses 198.51.100.7 and fd11::7.
  */
 import type { Kind, NeighborPlan, SeenRoute } from '../../lab/routers/router.ts'
 
-/** Addresses of our node, of which it has two of IPv4, and of the row's router. */
+/** Addresses of the node, which has two IPv4 addresses, and of the case's router. */
 export type Ends = Readonly<{ ours4: string; second4: string; ours6: string; theirs4: string; theirs6: string }>
 
-/** What the router shows; `nextHop` is among its next hops, beside which there may be a link-local one. */
+/** Route that the router must show. `nextHop` must be among its next hops, which may also include a link-local one. */
 export type Expected = Omit<SeenRoute, 'peer' | 'stale' | 'nextHops'> & Readonly<{ nextHop: string }>
 
 export type Row = Readonly<{
-  /** Also names its host, its BGPPeer and its BGPAdvertisement. */
+  /** Name of the case, and also of its host, BGPPeer and BGPAdvertisement. */
   name: string
   title: string
-  /** Routers that cannot do this. */
+  /** Routers that do not support this case. */
   except?: readonly Kind[]
   asn: number
-  /** Of the BGPPeer. */
+  /** Returns the BGPPeer spec. */
   peer: (ends: Ends) => object
-  /** Of the BGPAdvertisement. */
+  /** Spec of the BGPAdvertisement. */
   advertisement?: object
   neighbor: (ends: Ends) => Partial<NeighborPlan> & Pick<NeighborPlan, 'remoteAs'>
 }> &
   (
     | Readonly<{ routes: (ends: Ends) => readonly Expected[] }>
-    /** There is to be no session, as our log says. */
+    /** The session must not come up, and the speaker's log must match this pattern. */
     | Readonly<{ refused: RegExp }>
   )
 
@@ -39,13 +39,13 @@ function overIpv6({ ours6, theirs6 }: Ends): Pick<NeighborPlan, 'address' | 'loc
   return { address: ours6, localAddress: theirs6, families: ['ipv6'] }
 }
 
-/** Of the Secret `router-secret`, which was made by `echo`. */
+/** Password in the Secret `router-secret`. It is stored with a trailing newline, as `echo` would write it. */
 export const SECRET = 'a-secret'
 
 export const ROWS: readonly Row[] = [
   {
     name: 'external',
-    title: 'eBGP over IPv4 with ASNs of 4 octets: all attributes but localPref, which stays inside an AS',
+    title: 'eBGP over IPv4 with 4-octet ASNs carries all attributes except localPref',
     asn: 4_200_000_001,
     peer: ({ theirs4 }) => ({ myASN: 4_200_000_010, peerASN: 4_200_000_001, peerAddress: theirs4 }),
     advertisement: {
@@ -69,7 +69,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     name: 'internal',
-    title: 'iBGP over IPv6: localPref, MED and an aggregate',
+    title: 'iBGP over IPv6 carries localPref, MED and an aggregate route',
     asn: 64_512,
     peer: ({ theirs6 }) => ({ myASN: 64_512, peerASN: 64_512, peerAddress: theirs6 }),
     advertisement: { localPref: 321, med: 7, aggregationLengthV6: 124, communities: ['64512:1'] },
@@ -88,7 +88,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     name: 'dyn-in',
-    title: 'dynamicASN internal over IPv4: localPref is 100 where it is not set, and an aggregate',
+    title: 'dynamicASN internal over IPv4 sends an aggregate route with the default localPref of 100',
     asn: 64_513,
     peer: ({ theirs4 }) => ({ myASN: 64_513, dynamicASN: 'internal', peerAddress: theirs4 }),
     advertisement: { aggregationLength: 24 },
@@ -97,7 +97,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     name: 'dyn-out',
-    title: 'dynamicASN external over IPv6, seen in localASN',
+    title: 'dynamicASN external over IPv6 presents localASN to the router',
     asn: 64_514,
     peer: ({ theirs6 }) => ({ myASN: 64_500, localASN: 64_999, dynamicASN: 'external', peerAddress: theirs6 }),
     neighbor: (ends) => ({ remoteAs: 64_999, ...overIpv6(ends) }),
@@ -105,7 +105,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     name: 'secret',
-    title: 'both families over IPv4, with a password out of a Secret that ends in a newline, and GTSM on both sides',
+    title: 'an IPv4 session with GTSM and a newline-terminated Secret password carries both families',
     asn: 64_515,
     peer: ({ theirs4 }) => ({
       myASN: 64_500,
@@ -123,7 +123,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     name: 'extended',
-    title: 'both families over IPv6, IPv4 with an IPv6 next hop',
+    title: 'an IPv6 session carries IPv4 routes with an IPv6 next hop',
     except: ['exabgp', 'openbgpd'],
     asn: 64_516,
     peer: ({ theirs6 }) => ({
@@ -145,7 +145,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     name: 'passive',
-    title: 'the router dials (passive, --bgp-listen), over IPv4 with a password',
+    title: 'a passive speaker accepts an IPv4 session with a password',
     asn: 64_517,
     peer: ({ theirs4 }) => ({
       myASN: 64_500,
@@ -159,7 +159,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     name: 'passive6',
-    title: 'the router dials over IPv6, with GTSM',
+    title: 'a passive speaker accepts an IPv6 session with GTSM',
     asn: 64_518,
     peer: ({ theirs6 }) => ({
       myASN: 64_500,
@@ -173,7 +173,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     name: 'source',
-    title: 'sourceAddress, which is the next hop as well',
+    title: "sourceAddress is used as both the session's source and the next hop",
     asn: 64_524,
     peer: ({ theirs4, second4 }) => ({
       myASN: 64_500,
@@ -186,7 +186,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     name: 'wrong-key',
-    title: 'no session with another password',
+    title: 'the session stays down if the passwords differ',
     asn: 64_519,
     peer: ({ theirs4 }) => ({ myASN: 64_500, peerASN: 64_519, peerAddress: theirs4, password: 'ours' }),
     neighbor: () => ({ remoteAs: 64_500, password: 'theirs' }),
@@ -194,8 +194,8 @@ export const ROWS: readonly Row[] = [
   },
   {
     name: 'their-key',
-    title: 'no session where only the router has a password',
-    // OpenBGPD 7.7, as the lab starts it on Linux, accepts a connection without the password.
+    title: 'the session stays down if only the router has a password',
+    // OpenBGPD 7.7, as these tests start it on Linux, accepts a connection without the password.
     except: ['openbgpd'],
     asn: 64_520,
     peer: ({ theirs4 }) => ({ myASN: 64_500, peerASN: 64_520, peerAddress: theirs4 }),
@@ -204,7 +204,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     name: 'our-key',
-    title: 'no session where only we have a password',
+    title: 'the session stays down if only the speaker has a password',
     asn: 64_521,
     peer: ({ theirs4 }) => ({ myASN: 64_500, peerASN: 64_521, peerAddress: theirs4, password: 'ours' }),
     neighbor: () => ({ remoteAs: 64_500 }),
@@ -212,7 +212,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     name: 'their-as',
-    title: 'no session with a router of another AS',
+    title: 'the session stays down if the router has an unexpected AS',
     asn: 64_522,
     peer: ({ theirs4 }) => ({ myASN: 64_500, peerASN: 64_599, peerAddress: theirs4 }),
     neighbor: () => ({ remoteAs: 64_500 }),
@@ -220,8 +220,8 @@ export const ROWS: readonly Row[] = [
   },
   {
     name: 'far-away',
-    title: 'no session with a router that may be hops away, where GTSM wants it on the link',
-    // The others accept as if they were near, and go on with the hop limit of a neighbour on the link.
+    title: 'the session stays down if GTSM requires TTL 255 and the router sends less',
+    // The other routers accept with a high TTL and only then switch to the TTL for a directly connected neighbor.
     except: ['frr', 'bird', 'gobgp', 'openbgpd'],
     asn: 64_523,
     peer: ({ theirs4 }) => ({ myASN: 64_500, peerASN: 64_523, peerAddress: theirs4, ttlSecurityHops: 1 }),

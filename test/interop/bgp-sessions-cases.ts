@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Sessions of our speaker with one kind of router, which is the argument. Run by bgp-sessions.test.ts. */
+/**
+ * Tests BGP sessions between the speaker and one kind of router, selected by the first argument. bgp-sessions.test.ts
+ * runs this file.
+ */
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import type { Kind, Router, SeenRoute } from '../../lab/routers/router.ts'
@@ -10,9 +13,9 @@ import { type Ends, type Expected, ROWS, type Row, SECRET } from './bgp-session-
 const KINDS: readonly Kind[] = ['frr', 'bird', 'gobgp', 'exabgp', 'openbgpd']
 const kind = KINDS.find((name) => name === process.argv[2])
 assert(kind, `the argument is one of ${KINDS.join(', ')}`)
-/** A dial that nobody answers takes 7 s. */
+/** An unanswered connection attempt takes 7 s to time out. */
 const REFUSED_MS = 20_000
-/** Our node has two addresses of IPv4. */
+/** The node's second IPv4 address. */
 const SECOND = '192.168.1.211'
 
 const rows = ROWS.filter(({ except = [] }) => !except.includes(kind))
@@ -25,7 +28,7 @@ function endsOf({ name }: Row): Ends {
   return { ours4, second4: SECOND, ours6, theirs4, theirs6 }
 }
 
-/** BIRD and OpenBGPD give a route from outside the preference that it would have by default. */
+/** Adjusts an expected route for BIRD and OpenBGPD, which show the default localPref on eBGP routes. */
 function asShown(expected: Expected): Expected {
   return (kind === 'bird' || kind === 'openbgpd') && expected.localPref === null
     ? { ...expected, localPref: 100 }
@@ -34,7 +37,7 @@ function asShown(expected: Expected): Expected {
 
 async function startRouter(row: Row): Promise<[string, Router]> {
   const ends = endsOf(row)
-  // Without zebra bgpd knows no interfaces, and refuses link-local next hops.
+  // Without zebra, bgpd knows no interfaces and rejects link-local next hops.
   const router = scene.router(kind ?? 'frr', row.name, ['zebra'])
   const { ours4: address, theirs4: localAddress } = ends
   const neighbor = { address, localAddress, families: ['ipv4' as const], ...row.neighbor(ends) }
@@ -42,13 +45,13 @@ async function startRouter(row: Row): Promise<[string, Router]> {
   return [row.name, router]
 }
 
-/** The neighbour's address that the router knows us by. */
+/** Returns the node address under which the router has its neighbor configured. */
 function usOf(row: Row): string {
   const ends = endsOf(row)
   return row.neighbor(ends).address ?? ends.ours4
 }
 
-/** A route as it is expected, if it is: with our next hop in place of all. */
+/** Converts a router's route to the expected form, replacing its next hops by `nextHop` if that is among them. */
 function comparable(route: SeenRoute, nextHop: string): Expected {
   const { prefix, asPath, origin, med, localPref, communities, largeCommunities, nextHops, stale } = route
   assert.equal(stale, false, `${prefix} is stale`)
@@ -63,7 +66,7 @@ async function showsRoutes(router: Router, expected: readonly Expected[]): Promi
       shown = await router.routes()
       return shown.length === expected.length ? true : undefined
     },
-    () => `it shows ${JSON.stringify(shown)}. ${router.describe()}`,
+    () => `the router shows ${JSON.stringify(shown)}. ${router.describe()}`,
   )
   const inOrder = shown.toSorted((a, b) => (a.prefix < b.prefix ? -1 : 1))
   const seen = inOrder.map((route, at) => comparable(route, expected[at]?.nextHop ?? ''))
@@ -81,7 +84,7 @@ scene.write('base', [
 const routers = new Map(await Promise.all(rows.map(startRouter)))
 const speaker = await scene.speaker('node', { flags: ['--bgp-listen', ':179'] })
 
-await suite(`sessions with ${kind}`, { concurrency: 4 }, () => {
+await suite(`BGP sessions with ${kind}`, { concurrency: 4 }, () => {
   for (const row of rows) {
     const router = routers.get(row.name)
     assert(router)
@@ -103,7 +106,7 @@ await suite(`sessions with ${kind}`, { concurrency: 4 }, () => {
   }
 })
 
-/** What our speaker says of this peer. */
+/** Returns the speaker's log lines about one BGPPeer. */
 function tail(name: string): string {
   const lines = scene.logOf(speaker).split('\n')
   return lines.filter((line) => line.includes(`"bgpPeer":"${name}"`)).join('\n')

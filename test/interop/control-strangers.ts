@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What anybody in the network of the Pods may try at a control port. */
+/** Checks that a control port rejects unauthorized clients on the Pod network. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
@@ -9,7 +9,10 @@ import { connect as connectTls } from 'node:tls'
 import { makeControlKeys } from '../../src/lib/control-keys.ts'
 import { CONTROL_PORT } from '../../src/programs/fleet/servers/control-port.ts'
 
-/** Sends `request` in each way. Only with the key of the fleet controller may there be an answer, and it has to match `answer`. */
+/**
+ * Sends `request` with and without valid credentials. Asserts that only the fleet controller's key gets a response, and
+ * that it matches `expected`.
+ */
 export async function assertOnlyFleetIsAnswered(
   { keys, podIp }: Readonly<{ keys: string; podIp: string }>,
   request: string,
@@ -26,6 +29,6 @@ export async function assertOnlyFleetIsAnswered(
   const { 'fleet.pem': forged } = await makeControlKeys()
   assert.doesNotMatch(await ask(connect(place)), answer, 'without TLS')
   assert.equal(await ask(showing()), '', 'without a certificate')
-  assert.equal(await ask(showing(forged)), '', 'with a certificate of the same name')
-  assert.equal(await ask(showing(read('server.pem'))), '', 'with the key of a Pod that was broken into')
+  assert.equal(await ask(showing(forged)), '', 'with a forged certificate of the same name')
+  assert.equal(await ask(showing(read('server.pem'))), '', 'with the key of a compromised Pod')
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One member of a ring, ours, as a process of its own: it does what it is told by IPC. Started by gossip-member.ts. */
+/**
+ * Child process that runs one member of this project's memberlist implementation, controlled over IPC. gossip-member.ts
+ * starts it.
+ */
 import { type Gossip, type GossipCounters, type MemberView, openGossip } from '../../src/gossip/session.ts'
 import type { GossipOptions } from '../../src/gossip/session-options.ts'
 import { systemClock } from '../../src/lib/clock.ts'
@@ -20,12 +23,12 @@ export type Order =
   | Readonly<{ type: 'declareDead'; name: string }>
 export type Question = Order & Readonly<{ id: number }>
 export type Answers = Readonly<{ joined?: number; members?: readonly MemberView[]; counters?: GossipCounters }>
-/** Of an order, or news of another member. */
+/** IPC message to the parent: the result of a command, or a state change of another member. */
 export type Told =
   | Readonly<{ type: 'answer'; id: number; answers: Answers }>
   | Readonly<{ type: 'change'; member: MemberView }>
 
-/** Long enough for its last words on a lossless wire. */
+/** Long enough to broadcast the leave message on a lossless network. */
 const LEAVE_MS = 1000
 
 let gossip: Gossip | undefined

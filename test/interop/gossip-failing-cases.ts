@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Members that end, hang and come back, as the others see it. Run by gossip-serf.test.ts.
+ * Tests failure detection against serf: members that crash, hang and return. gossip-serf.test.ts runs this file.
  *
- * With two members a crash is suspected at the end of the first probe that began after it: after one to two intervals.
- * Nobody else could confirm it, so that the suspect has `suspicionMult × max(1, log10(members)) × probeIntervalMs`:
- * 3 s with serf's profile `local`, 4 s with `lan`.
+ * With two members, a crash is suspected at the end of the first probe that starts after it, which takes one to two
+ * intervals. No third member can confirm the suspicion, so the suspicion timeout is `suspicionMult × max(1,
+ * log10(members)) × probeIntervalMs`: 3 s with serf's `local` profile and 4 s with `lan`.
  */
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
@@ -12,9 +12,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { LAN } from '../../src/gossip/config.ts'
 import { GossipScene, LOCAL, type Pair, SECRET, took } from './gossip-scene.ts'
 
-/** Two intervals of probes, which are longer for who misses answers on a busy machine (Lifeguard's health score). */
+/**
+ * Allows for two probe intervals, which Lifeguard's health score stretches when a member misses acks on a loaded
+ * machine.
+ */
 const SLACK_MS = 6000
-/** Of news that somebody tells of himself. */
+/** Timeout for a state change that a member broadcasts about itself. */
 const TOLD_MS = 2500
 const BUSY_MS = 5000
 
@@ -31,23 +34,23 @@ type End = Readonly<{
 const seenByUs: End['seenBy'] = ({ ours, serf }, patienceMs) => ours.sees(serf.name, 'dead', patienceMs)
 const seenBySerf: End['seenBy'] = ({ ours, serf }, patienceMs) => serf.sees(ours.name, 'failed', patienceMs)
 const ENDS: readonly End[] = [
-  { name: 'serf is killed', end: ({ serf }) => serf.kill(), seenBy: seenByUs },
-  { name: 'we are killed', end: ({ ours }) => ours.kill(), seenBy: seenBySerf },
-  { name: 'we close our sockets', end: ({ ours }) => ours.close(), seenBy: seenBySerf },
+  { name: 'a killed serf agent', end: ({ serf }) => serf.kill(), seenBy: seenByUs },
+  { name: 'a killed local member', end: ({ ours }) => ours.kill(), seenBy: seenBySerf },
+  { name: 'a local member that closes its sockets', end: ({ ours }) => ours.close(), seenBy: seenBySerf },
 ]
 
 const RESTARTS = [
-  { when: 'before anybody noticed its end', isLeaving: false, isNoticed: false },
-  { when: 'after it was dead', isLeaving: false, isNoticed: true },
-  { when: 'after it left', isLeaving: true, isNoticed: true },
+  { when: 'before its failure is detected', isLeaving: false, isNoticed: false },
+  { when: 'after being declared dead', isLeaving: false, isNoticed: true },
+  { when: 'after leaving', isLeaving: true, isNoticed: true },
 ]
 
 const scene = await GossipScene.build(40)
 
-await suite('failing', { concurrency: 5 }, () => {
+await suite('memberlist failure detection with serf', { concurrency: 5 }, () => {
   for (const { profile, config, key, suspectMs } of PROFILES) {
     for (const { name, end, seenBy } of ENDS) {
-      test(`${profile}${key ? ', encrypted' : ''}: ${name}, and is dead for the other after ${suspectMs} ms of suspicion, not before`, async (t) => {
+      test(`${name} is declared dead only after ${suspectMs} ms of suspicion (profile ${profile}${key ? ', encrypted' : ''})`, async (t) => {
         const pair = await scene.ring(t).pair({ ours: { config, key: key ?? null }, serf: { profile, key } })
         const tookMs = await took(end(pair).then(() => seenBy(pair, suspectMs + SLACK_MS)))
         assert.ok(tookMs >= suspectMs, `${tookMs} ms`)
@@ -55,20 +58,20 @@ await suite('failing', { concurrency: 5 }, () => {
     }
   }
 
-  test('serf leaves: it has left at once', async (t) => {
+  test('a serf agent that leaves is marked as left immediately', async (t) => {
     const { ours, serf } = await scene.ring(t).pair()
     await serf.leave()
     await ours.sees(serf.name, 'left', TOLD_MS)
   })
 
-  test('we leave: serf hears it at once, and calls us failed, as it knows nobody who leaves without its own words', async (t) => {
+  test('serf sees the local member leave without suspicion, and marks it failed because it sent no serf leave intent', async (t) => {
     const { ours, serf } = await scene.ring(t).pair()
     await ours.leave()
     await serf.sees(ours.name, 'failed', TOLD_MS)
     assert.deepEqual(serf.said('Suspect'), [])
   })
 
-  test('a crash that two see is suspected by both: the second one confirms it', async (t) => {
+  test("a second member's confirmation shortens the suspicion timeout of a crashed member", async (t) => {
     const ring = scene.ring(t)
     const [{ ours, serf }, third] = [await ring.pair(), await ring.ours()]
     assert.equal(await third.join(serf.host, ours.host), 2)
@@ -76,11 +79,11 @@ await suite('failing', { concurrency: 5 }, () => {
     const tookMs = await took(
       Promise.all([ours.sees(third.name, 'dead', 12_000), serf.sees(third.name, 'failed', 12_000)]),
     )
-    // Alone each would wait six times the 3 s.
+    // Without the confirmation, each member would wait six times the 3 s.
     assert.ok(tookMs >= 3000, `${tookMs} ms`)
   })
 
-  test('we hang and are suspected: we protest when we are back, and never were dead', async (t) => {
+  test("a paused local member refutes serf's suspicion and is never declared dead", async (t) => {
     const { ours, serf } = await scene.ring(t).pair()
     const before = await ours.member(ours.name)
     await ours.freeze()
@@ -93,7 +96,7 @@ await suite('failing', { concurrency: 5 }, () => {
     assert.deepEqual(serf.said('EventMemberFailed'), [])
   })
 
-  test('we hang until we are dead: we come back with a higher incarnation', async (t) => {
+  test('a local member that was paused until declared dead rejoins with a higher incarnation', async (t) => {
     const { ours, serf } = await scene.ring(t).pair()
     const before = await ours.member(ours.name)
     await ours.freeze()
@@ -106,11 +109,11 @@ await suite('failing', { concurrency: 5 }, () => {
     assert.deepEqual(
       ours.changes.filter(({ member }) => member.state === 'dead'),
       [],
-      'we accuse nobody for it',
+      'the resumed member declares no other member dead',
     )
   })
 
-  test('serf hangs until it is dead: we take it back', async (t) => {
+  test('a serf agent that was paused until declared dead is accepted again', async (t) => {
     const { ours, serf } = await scene.ring(t).pair()
     const before = await ours.member(serf.name)
     serf.program.signal('SIGSTOP')
@@ -121,7 +124,7 @@ await suite('failing', { concurrency: 5 }, () => {
   })
 
   for (const { when, isLeaving, isNoticed } of RESTARTS) {
-    test(`serf starts anew ${when}: it is a member again, with what it says now`, async (t) => {
+    test(`a serf agent that restarts ${when} rejoins with its new tags`, async (t) => {
       const ring = scene.ring(t)
       const { ours, serf } = await ring.pair()
       if (isLeaving) await serf.leave()
@@ -134,7 +137,7 @@ await suite('failing', { concurrency: 5 }, () => {
       await anew.sees(ours.name, 'alive', BUSY_MS)
     })
 
-    test(`we start anew ${when}: we are a member again, with what we say now`, async (t) => {
+    test(`a local member that restarts ${when} rejoins with its new metadata`, async (t) => {
       const ring = scene.ring(t)
       const { ours, serf } = await ring.pair()
       if (isLeaving) await ours.leave()

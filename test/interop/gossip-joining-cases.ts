@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Members of ours and of serf's find each other, and read all that the other says. Run by gossip-serf.test.ts. */
+/**
+ * Tests that local members and serf agents join each other and decode all of each other's messages. gossip-serf.test.ts
+ * runs this file.
+ */
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import { until } from '../../lab/wait.ts'
@@ -9,7 +12,10 @@ import type { GossipDrop } from '../../src/gossip/messages.ts'
 import { GossipScene, LOCAL, type Pair, SECRET, SERF_VERSIONS } from './gossip-scene.ts'
 import { RING_PORT } from './serf-agent.ts'
 
-/** Of news that gossip carries: it goes out ten times a second, while all is exchanged by TCP every 15 s. */
+/**
+ * Timeout for an update spread by gossip, which is sent ten times a second. It is well below the 15 s between TCP
+ * push/pull syncs.
+ */
 const GOSSIP_MS = 4000
 
 type Join = Readonly<{ isEncrypted: boolean; isCompressing: boolean; by: 'us' | 'serf' }>
@@ -18,25 +24,29 @@ const JOINS: readonly Join[] = [true, false].flatMap((isEncrypted) =>
 )
 
 const text = (words: string): Uint8Array => new TextEncoder().encode(words)
-/** Every byte there is, twice: all that metadata can hold. */
+/** Every byte value twice, which fills the 512 bytes of member metadata. */
 const BINARY = Uint8Array.from({ length: 512 }, (_, index) => index % 256)
 
-/** Neither side had anything to complain of. */
+/** Asserts that neither side dropped a message or logged an error. */
 async function assertUnderstood({ ours, serf }: Pair): Promise<void> {
   const { drops } = await ours.counters()
   assert.deepEqual(
     Object.entries(drops).filter(([, count]) => count > 0),
     [],
-    'we understand all that serf says',
+    "the local member decodes all of serf's messages",
   )
-  assert.deepEqual([...serf.said('[ERR]'), ...serf.said('[WARN] memberlist')], [], 'and serf what we say')
+  assert.deepEqual(
+    [...serf.said('[ERR]'), ...serf.said('[WARN] memberlist')],
+    [],
+    "serf decodes all of the local member's messages",
+  )
 }
 
 type Keys = readonly [string, Uint8Array | null, Uint8Array | undefined, GossipDrop]
 const KEYS: readonly Keys[] = [
-  ['we have another key', SECRET.toReversed(), SECRET, 'notDecrypted'],
-  ['we have a key, and serf none', SECRET, undefined, 'notEncrypted'],
-  ['we have no key, and serf one', null, SECRET, 'notDecrypted'],
+  ['the encryption keys differ', SECRET.toReversed(), SECRET, 'notDecrypted'],
+  ['only the local member has a key', SECRET, undefined, 'notEncrypted'],
+  ['only serf has a key', null, SECRET, 'notDecrypted'],
 ]
 
 function namesOf(members: readonly Readonly<{ name: string }>[]): string[] {
@@ -45,10 +55,10 @@ function namesOf(members: readonly Readonly<{ name: string }>[]): string[] {
 
 const scene = await GossipScene.build(48)
 
-await suite('joining', { concurrency: 3 }, () => {
+await suite('joining a memberlist with serf', { concurrency: 3 }, () => {
   for (const { isEncrypted, isCompressing, by } of JOINS) {
     const how = `${isEncrypted ? '' : 'not '}encrypted, ${isCompressing ? '' : 'not '}compressed`
-    test(`${how}: ${by} joins, each sees the other, and news by UDP arrive`, async (t) => {
+    test(`a join initiated by ${by} succeeds and metadata updates spread over UDP (${how})`, async (t) => {
       const ring = scene.ring(t)
       const key = isEncrypted ? SECRET : null
       const config = { ...LOCAL, enableCompression: isCompressing }
@@ -70,7 +80,7 @@ await suite('joining', { concurrency: 3 }, () => {
     })
   }
 
-  test('by IPv6', async (t) => {
+  test('a local member joins a serf agent over IPv6', async (t) => {
     const ring = scene.ring(t)
     const hosts = [scene.host(), scene.host()] as const
     const addresses = ['fd00::1', 'fd00::2'] as const
@@ -85,7 +95,7 @@ await suite('joining', { concurrency: 3 }, () => {
     await assertUnderstood({ ours, serf })
   })
 
-  test('512 bytes of any value as metadata come through serf as they are', async (t) => {
+  test('512 bytes of binary metadata pass through serf unchanged', async (t) => {
     const ring = scene.ring(t)
     const [first, second, serf] = await Promise.all([ring.ours(), ring.ours({ meta: BINARY }), ring.serf()])
     assert.equal(await second.join(serf.host), 1)
@@ -98,7 +108,7 @@ await suite('joining', { concurrency: 3 }, () => {
       GOSSIP_MS,
     )
     assert.deepEqual(Buffer.from((await first.member(second.name))?.meta ?? []), Buffer.from(BINARY.toReversed()))
-    // It begins as serf's tags do, and is none: serf says so, and nothing else happens.
+    // The metadata starts like serf's tag encoding but is not valid. serf only logs an error.
     assert.equal((await serf.member(second.name))?.status, 'alive')
     assert.deepEqual(
       serf.said('[ERR]').filter((line) => !line.includes('Failed to decode tags')),
@@ -107,7 +117,7 @@ await suite('joining', { concurrency: 3 }, () => {
   })
 
   for (const [name, key, theirs, drop] of KEYS) {
-    test(`${name}: nobody joins anybody, and we count what we cannot read`, async (t) => {
+    test(`joining fails both ways and undecodable messages are counted if ${name}`, async (t) => {
       const ring = scene.ring(t)
       const [ours, serf] = await Promise.all([ring.ours({ key }), ring.serf({ key: theirs })])
       assert.equal(await ours.join(serf.host), 0)
@@ -119,7 +129,7 @@ await suite('joining', { concurrency: 3 }, () => {
     })
   }
 
-  test('who speaks to no application, as MetalLB, is no member for serf, and serf none for him', async (t) => {
+  test('a member with delegate protocol version 0, as in MetalLB, cannot join serf or be joined by it', async (t) => {
     const ring = scene.ring(t)
     const [ours, serf] = await Promise.all([ring.ours({ versions: MEMBERLIST_VERSIONS }), ring.serf()])
     await ours.join(serf.host)
@@ -129,7 +139,7 @@ await suite('joining', { concurrency: 3 }, () => {
     assert.match(serf.said('[ERR]').join(), /delegate protocol version \(0\) is incompatible/)
   })
 
-  test('200 members that we tell of by TCP are read, and told on', async (t) => {
+  test('serf decodes and relays a push/pull state of 200 members', async (t) => {
     const ring = scene.ring(t)
     const host = scene.host()
     const known = Array.from({ length: 200 }, (_, index) => ({
@@ -140,7 +150,8 @@ await suite('joining', { concurrency: 3 }, () => {
       versions: SERF_VERSIONS,
       incarnation: 1,
     }))
-    // These members do not exist, and would soon count as dead. So who knows them starts last, and suspects them for long.
+    // These members do not exist and would soon be declared dead. So the member that knows them starts last and has a
+    // long suspicion timeout.
     const config = { ...LOCAL, tcpTimeoutMs: LAN.tcpTimeoutMs, suspicionMult: 30 }
     const [second, serf] = await Promise.all([ring.ours({ config }), ring.serf({ profile: 'lan' })])
     const ours = await ring.ours({ known, config }, host)
@@ -150,7 +161,7 @@ await suite('joining', { concurrency: 3 }, () => {
     assert.equal((await second.members()).length, 203)
     const pretended = await second.member('pretended-199')
     assert.deepEqual(Buffer.from(pretended?.meta ?? []), Buffer.from(BINARY.subarray(0, 200)))
-    // Serf finds out that they do not answer, by pings and by exchanges.
+    // serf logs failed pings and push/pull syncs for the fake members, which is expected.
     const complaints = serf.said('[ERR]').filter((line) => !/fallback (?:TCP )?ping|with pretended-/.test(line))
     assert.deepEqual(complaints, [])
   })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A member of a ring that is ours, in a host of the lab: what it is told, what it sees, and what it saw before. */
+/**
+ * Controls a member of this project's memberlist implementation that runs in a child process on a test host, and
+ * records its membership changes.
+ */
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -21,7 +24,7 @@ const POLL_MS = 20
 export class OurMember {
   readonly name: string
   readonly host: Host
-  /** Oldest first. */
+  /** Membership changes that the member has reported, oldest first. */
   readonly changes: Change[] = []
   readonly #child: ChildProcess
   readonly #waiting = new Map<number, (answers: Answers) => void>()
@@ -32,7 +35,7 @@ export class OurMember {
     this.host = host
     const log = openSync(join(directory, `${host.name}.log`), 'a')
     const command = ['netns', 'exec', host.name, process.execPath, CHILD]
-    // `ip` makes way for the program it starts: the process is the member.
+    // `ip netns exec` replaces itself with the command, so the child's PID is the member's.
     this.#child = spawn('ip', command, { stdio: ['ignore', log, log, 'ipc'], serialization: 'advanced' })
     this.#child.on('message', (told: Told) => {
       if (told.type === 'change') this.changes.push({ member: told.member, atMs: performance.now() })
@@ -40,7 +43,7 @@ export class OurMember {
     })
   }
 
-  /** Starts one, bound to the host's address, alone until it joins. Its name is the host's. */
+  /** Starts a member that is named after the host and bound to its address. It has not joined any cluster yet. */
   static async start(host: Host, directory: string, plan: Partial<MemberPlan> = {}): Promise<OurMember> {
     const member = new OurMember(host, directory)
     const bind = { address: host.plan.address, port: RING_PORT }
@@ -49,12 +52,12 @@ export class OurMember {
     return member
   }
 
-  /** How many of them answered. */
+  /** Joins the members on the given hosts and returns how many responded. */
   async join(...hosts: readonly Host[]): Promise<number> {
     return await this.joinAt(...hosts.map(({ plan }) => plan.address))
   }
 
-  /** The same, by addresses. */
+  /** Joins the members at the given IP addresses and returns how many responded. */
   async joinAt(...addresses: readonly string[]): Promise<number> {
     const peers = addresses.map((address) => ({ address, port: RING_PORT }))
     const { joined } = await this.#ask({ type: 'join', peers })
@@ -82,7 +85,7 @@ export class OurMember {
     await this.#ask({ type: 'setMeta', meta })
   }
 
-  /** Takes another one for dead, and says so. */
+  /** Declares another member dead and broadcasts that. */
   async declareDead(name: string): Promise<void> {
     await this.#ask({ type: 'declareDead', name })
   }
@@ -91,12 +94,12 @@ export class OurMember {
     await this.#ask({ type: 'leave' })
   }
 
-  /** Its sockets are gone; the process stays. */
+  /** Closes the member's sockets and leaves its process running. */
   async close(): Promise<void> {
     await this.#ask({ type: 'close' })
   }
 
-  /** Waits until it has a member in this state, and gives it. */
+  /** Waits until the member sees another member in the given state, and returns that entry. */
   async sees(name: string, state: MemberView['state'], patienceMs: number): Promise<MemberView> {
     let latest: MemberView | undefined
     const isSo = async (): Promise<MemberView | undefined> => {
@@ -110,21 +113,24 @@ export class OurMember {
     return await until(isSo, () => `${this.name} should see ${name} as ${state}, not ${latest?.state}`, patienceMs)
   }
 
-  /** Waits until serf's metadata reach it: a byte that begins no text, and a map of its tags. */
+  /**
+   * Waits until the metadata of a serf agent contains the tag. serf encodes its tags as the byte 0xff followed by a
+   * map.
+   */
   async hearsTag(name: string, tag: string): Promise<void> {
     let latest = ''
     const isSo = async (): Promise<true | undefined> => {
       latest = Buffer.from((await this.member(name))?.meta ?? []).toString('latin1')
       return latest.startsWith('\xff') && latest.includes(tag) ? true : undefined
     }
-    await until(isSo, () => `${this.name} should hear of the tag ${tag}, not ${JSON.stringify(latest)}`)
+    await until(isSo, () => `${this.name} should receive the tag ${tag}, not ${JSON.stringify(latest)}`)
   }
 
   signal(signal: NodeJS.Signals): void {
     this.#child.kill(signal)
   }
 
-  /** Stops it, threads and all. */
+  /** Suspends the process and all of its threads. */
   async freeze(): Promise<void> {
     await freeze(this.#child.pid ?? 0)
   }
@@ -137,7 +143,7 @@ export class OurMember {
   #ask(order: Order): Promise<Answers> {
     const id = this.#nextId++
     const { promise, resolve, reject } = Promise.withResolvers<Answers>()
-    const ended = (): void => reject(new Error(`${this.name} ended at ${order.type}`))
+    const ended = (): void => reject(new Error(`${this.name} exited during the ${order.type} command`))
     this.#child.once('exit', ended)
     this.#waiting.set(id, (answers) => {
       this.#waiting.delete(id)

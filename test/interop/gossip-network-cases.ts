@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Rings whose network loses packets, is cut, or does not reach everywhere. Run by gossip-serf.test.ts. */
+/**
+ * Tests memberlist with serf under packet loss, partitions and partial connectivity. gossip-serf.test.ts runs this
+ * file.
+ */
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -13,14 +16,14 @@ const SUSPECT_MS = 3000
 const SLACK_MS = 6000
 const BUSY_MS = 5000
 const LOSS_MS = 20_000
-/** Each member is probed several times in it. */
+/** Period in which every member is probed several times. */
 const TRUSTED_MS = 9000
-/** What says that somebody is dead goes out twice, in two rounds of 100 ms. */
+/** Long enough for a dead message to leave the broadcast queue: it is sent twice, in two gossip rounds of 100 ms. */
 const UNHEARD_MS = 1500
-/** A wrong death is refuted in a few rounds of gossip, some of which are lost. */
+/** A false dead message is refuted within a few gossip rounds, even if some are lost. */
 const LASTING_MS = 5000
 
-/** A rule for what comes in at a host; what goes out is not dropped there, as the sender would be told. */
+/** Adds an nftables rule to a host's input hook. A drop on output would return an error to the sender. */
 async function filter(host: Host, rule: string): Promise<void> {
   await host.run(
     ['nft', '-f', '-'],
@@ -32,13 +35,13 @@ async function unfilter(host: Host): Promise<void> {
   await host.run(['nft', 'delete', 'table', 'inet', 'trouble'])
 }
 
-/** Packets that the rules of a host have met. */
+/** Returns the number of packets that matched the host's rule. */
 async function countedBy(host: Host): Promise<number> {
   const listed = await host.run(['nft', 'list', 'table', 'inet', 'trouble'])
   return Number(/counter packets (\d+)/.exec(listed)?.[1] ?? 0)
 }
 
-/** Neither hears the other one any more. */
+/** Drops all traffic between two hosts. */
 async function cut(one: Host, other: Host): Promise<void> {
   await filter(one, `ip saddr ${other.plan.address} drop`)
   await filter(other, `ip saddr ${one.plan.address} drop`)
@@ -56,7 +59,10 @@ async function seeEachOther(
   await Promise.all([ours.sees(serf.name, state.ours, patienceMs), serf.sees(ours.name, state.serf, patienceMs)])
 }
 
-/** Asks everybody again and again who is alive; whom somebody calls dead for too long, by `NAME of NAME`. */
+/**
+ * Polls every member for `durationMs`. Returns the members that an observer considered dead for too long, as "MEMBER of
+ * OBSERVER".
+ */
 async function lastingDeaths(
   ours: readonly OurMember[],
   serfs: readonly SerfAgent[],
@@ -84,8 +90,8 @@ async function lastingDeaths(
 }
 
 /**
- * Waits for a time in which nobody suspects the member. Without indirect pings somebody does every other second; with
- * them it happens where this machine stood still for most of a second, and the member protests.
+ * Waits for a period in which no member is suspected. Without indirect pings, a suspicion would occur every other
+ * second. With them, it occurs only if this machine stalls for most of a second, and the member then refutes it.
  */
 async function trusted(name: string, { ours, serf }: Pair): Promise<void> {
   const suspicions = (): number => ours.changes.length + serf.said('Suspect').length
@@ -101,13 +107,13 @@ async function trusted(name: string, { ours, serf }: Pair): Promise<void> {
 
 const scene = await GossipScene.build(24)
 
-await suite('network', { concurrency: true }, () => {
-  test('30 % of all datagrams are lost for 20 s: nobody is dead for long', async (t) => {
+await suite('memberlist with serf on a faulty network', { concurrency: true }, () => {
+  test('no member stays dead under 30 % UDP packet loss for 20 s', async (t) => {
     const ring = scene.ring(t)
     const ours = await Promise.all([ring.ours({ key: SECRET }), ring.ours({ key: SECRET })])
     const serfs = await Promise.all([ring.serf({ key: SECRET }), ring.serf({ key: SECRET })])
     const all = [...ours, ...serfs]
-    // Not by hearsay: this profile says everything but twice, and may miss one of four.
+    // Join every pair directly: this profile sends each broadcast only twice and may miss one of four members.
     for (const [index, member] of all.entries()) {
       for (const other of all.slice(0, index)) assert.equal(Number(await member.join(other.host)), 1)
     }
@@ -121,26 +127,26 @@ await suite('network', { concurrency: true }, () => {
     await until(everybodyIsAlive, () => 'all should find each other', BUSY_MS)
     for (const { host } of all) await filter(host, 'udp dport 7946 numgen random mod 100 < 30 counter drop')
     assert.deepEqual(await lastingDeaths(ours, serfs, LOSS_MS), [])
-    for (const { host } of all) assert.ok((await countedBy(host)) > 0, 'nothing was lost')
+    for (const { host } of all) assert.ok((await countedBy(host)) > 0, 'no packet was dropped')
     await heal(...all.map(({ host }) => host))
     await until(everybodyIsAlive, () => 'all should be alive in the end', BUSY_MS)
   })
 
-  test('a cut: both are dead for each other, and alive when we join again', async (t) => {
+  test('partitioned members declare each other dead and recover after an explicit rejoin', async (t) => {
     const pair = await scene.ring(t).pair()
     const { ours, serf } = pair
     await cut(ours.host, serf.host)
     await seeEachOther(pair, { ours: 'dead', serf: 'failed' }, SUSPECT_MS + SLACK_MS)
     await sleep(UNHEARD_MS)
     await heal(ours.host, serf.host)
-    // memberlist does not look for the dead, and neither does ours: that is for who started it.
+    // Neither memberlist nor this implementation reconnects to dead members. That is the caller's job.
     await sleep(UNHEARD_MS)
     await seeEachOther(pair, { ours: 'dead', serf: 'failed' }, 0)
     assert.equal(await ours.join(serf.host), 1)
     await seeEachOther(pair, { ours: 'alive', serf: 'alive' }, BUSY_MS)
   })
 
-  test('serf does not know that it is dead for us: it hears so when it pings, and protests', async (t) => {
+  test('serf learns from a ping that it was declared dead, and refutes it', async (t) => {
     const { ours, serf } = await scene.ring(t).pair()
     await cut(ours.host, serf.host)
     await ours.declareDead(serf.name)
@@ -151,7 +157,7 @@ await suite('network', { concurrency: true }, () => {
     assert.equal((await serf.member(ours.name))?.status, 'alive')
   })
 
-  test('a cut: serf looks for those it lost, and finds us', async (t) => {
+  test("serf's reconnect finds the local member after a partition heals", async (t) => {
     const pair = await scene.ring(t).pair({ serf: { reconnectEveryS: 1 } })
     await cut(pair.ours.host, pair.serf.host)
     await seeEachOther(pair, { ours: 'dead', serf: 'failed' }, SUSPECT_MS + SLACK_MS)
@@ -160,7 +166,7 @@ await suite('network', { concurrency: true }, () => {
   })
 
   for (const blinded of ['serf', 'we'] as const) {
-    test(`${blinded === 'we' ? 'we do' : 'serf does'} not reach a member, and ask another one to ping it`, async (t) => {
+    test(`indirect pings keep a member alive that ${blinded === 'we' ? 'the local member does' : 'serf does'} not reach directly`, async (t) => {
       const ring = scene.ring(t)
       const { ours, serf } = await ring.pair()
       const third = await ring.ours()

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the cases of a ring with real members share: hosts on one switch, a member of the ring in each, and timers alike
- * on both sides. All of it lives in the sandbox that this process is in, and goes with it.
+ * Shared fixture for the memberlist interoperability tests: hosts on one switch that each run a local member or a serf
+ * agent, with matching timers. Everything is created inside this process's sandbox and is destroyed with it.
  */
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
@@ -17,8 +17,8 @@ import { OurMember } from './gossip-member.ts'
 import { SerfAgent, type SerfPlan } from './serf-agent.ts'
 
 /**
- * memberlist's preset for members on one machine, as `serf agent -profile=local` has it: suspects have 3 s in place of 4.
- * TCP has 5 s in place of 1, for a busy machine.
+ * memberlist's preset for one machine, as in `serf agent -profile=local`: the suspicion timeout is 3 s instead of 4 s.
+ * The TCP timeout is raised from 1 s to 5 s for loaded machines.
  */
 export const LOCAL: GossipConfig = {
   ...LAN,
@@ -32,7 +32,10 @@ export const LOCAL: GossipConfig = {
   gossipToTheDeadTimeMs: 15_000,
 }
 
-/** serf's application understands versions 2 to 5 of it, and memberlist takes nobody who does not speak one of them. */
+/**
+ * Protocol versions to advertise to serf. Its delegate supports versions 2 to 5, and memberlist rejects a member that
+ * uses none of them.
+ */
 export const SERF_VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 4)
 
 export const SECRET = Uint8Array.from({ length: 32 }, (_, index) => index * 7)
@@ -46,14 +49,15 @@ export class GossipScene {
     this.#hosts = [...hosts]
   }
 
-  /** As many hosts as all tests of the file take together. Once in a sandbox. */
+  /** Creates `count` hosts, which must suffice for all tests of the file. Call it once per sandbox. */
   static async build(count: number): Promise<GossipScene> {
     const directory = sandboxDirectory()
     assert(directory, 'this file is run by gossip-serf.test.ts, in a sandbox')
     const isInstalled = SEARCH_PATH.split(':').some((folder) => existsSync(join(folder, 'serf')))
     assert(isInstalled, 'these tests need serf: apt-get install serf')
     await settleIn()
-    process.channel?.unref() // the launcher may wait for us, not we for it
+    // The launcher may wait for this process, but the IPC channel must not keep this process alive.
+    process.channel?.unref()
     const plans = Array.from({ length: count }, (_, index) => {
       const last = index + 1
       const mac = `02:00:00:00:00:${last.toString(16).padStart(2, '0')}`
@@ -62,14 +66,14 @@ export class GossipScene {
     return new GossipScene(directory, await buildNetwork(plans))
   }
 
-  /** A host that no other test has. */
+  /** Returns a host that no other test uses. */
   host(): Host {
     const host = this.#hosts.shift()
     assert(host, 'the network has too few hosts for all tests')
     return host
   }
 
-  /** The members of one test, which end with it. */
+  /** Returns an empty cluster whose members are killed when the test ends. */
   ring(test: TestContext): Ring {
     const ring = new Ring(this, this.#directory)
     test.after(() => ring.end())
@@ -87,21 +91,23 @@ export class Ring {
     this.#directory = directory
   }
 
-  /** One of ours, on a host of its own unless there is one. */
+  /** Starts a member of this project's implementation, on a fresh host by default. */
   async ours(plan: Partial<MemberPlan> = {}, host: Host = this.#scene.host()): Promise<OurMember> {
     const versioned = { config: LOCAL, versions: SERF_VERSIONS, ...plan }
     return this.#keep(await OurMember.start(host, this.#directory, versioned))
   }
 
-  /** One of serf's, on a host of its own unless there is one. */
+  /** Starts a serf agent, on a fresh host by default. */
   async serf(plan: Partial<SerfPlan> = {}, host: Host = this.#scene.host()): Promise<SerfAgent> {
     return this.#keep(await SerfAgent.start(host, this.#directory, { profile: 'local', ...plan }))
   }
 
-  /** One of ours and one of serf's, each seen by the other; we joined. */
+  /**
+   * Starts a local member and a serf agent, joins the former to the latter, and waits until each sees the other alive.
+   */
   async pair(plans: Readonly<{ ours?: Partial<MemberPlan>; serf?: Partial<SerfPlan> }> = {}): Promise<Pair> {
     const [ours, serf] = await Promise.all([this.ours(plans.ours), this.serf(plans.serf)])
-    assert.equal(await ours.join(serf.host), 1, 'serf answers')
+    assert.equal(await ours.join(serf.host), 1, 'serf responds to the join')
     await Promise.all([ours.sees(serf.name, 'alive', 3000), serf.sees(ours.name, 'alive', 3000)])
     return { ours, serf }
   }
@@ -118,7 +124,7 @@ export class Ring {
 
 export type Pair = Readonly<{ ours: OurMember; serf: SerfAgent }>
 
-/** Milliseconds until something is so. */
+/** Returns the milliseconds until the promise resolves. */
 export async function took(wait: Promise<unknown>): Promise<number> {
   const startMs = performance.now()
   await wait

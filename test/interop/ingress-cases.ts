@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Health checks of a GlobalService against an nginx that is set up as an Ingress. ingress.test.ts runs this in a sandbox. */
+/**
+ * Tests GlobalService health checks against nginx configured like an Ingress. ingress.test.ts runs this file in a
+ * sandbox.
+ */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { after, test } from 'node:test'
@@ -13,7 +16,9 @@ import { Prober } from '../../src/programs/fleet/probing/prober.ts'
 import { globalService } from '../model/objects.ts'
 
 const TEMPORARY = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((use) => `${use}_temp_path /run;`)
-/** Port 443 refuses TLS without a known name in SNI. Port 8443 takes any, and only looks at the field `Host`. */
+/**
+ * Port 443 rejects TLS handshakes without a known SNI name. Port 8443 accepts any and routes by the `Host` header only.
+ */
 const CONFIGURATION = `
 daemon off; master_process off; user root; pid /run/nginx.pid; error_log stderr notice;
 events {}
@@ -29,36 +34,67 @@ http {
 }`
 
 await settleIn()
-process.channel?.unref() // the launcher may wait for us, not we for it
-// Nobody has signed it, it is for another name, and it has expired.
+// The launcher may wait for this process, but the IPC channel must not keep this process alive.
+process.channel?.unref()
+// The certificate is self-signed, has the wrong name and has expired.
 const names = { commonName: 'other', dnsNames: ['other.example.com'] }
 const { cert, key } = await makeCertificate(names, { notBeforeMs: 0, notAfterMs: 1000 })
 writeFileSync('/run/tls.pem', cert + key)
 writeFileSync('/run/nginx.conf', CONFIGURATION)
 const nginx = new Program({ name: 'nginx', command: ['nginx', '-e', 'stderr', '-c', '/run/nginx.conf'] }, '/run')
 after(() => nginx.signal('SIGKILL'))
-await nginx.said('getrlimit') // the last line of its start
+await nginx.said('getrlimit') // This is the last line that nginx logs at startup.
 
 const SHOP = { host: 'shop.example.com' }
 const HTTPS = { scheme: 'HTTPS' }
 const UNKNOWN_NAME = 'the server refuses TLS for this host name, or without one'
 
-/** `why` is '' if the cluster is up. */
+/** `why` is the expected failure reason, or an empty string if the cluster is up. */
 const CASES: readonly (readonly [name: string, http: object, place: string, why: string])[] = [
-  ['HTTP without a host', {}, '127.0.0.1:80', 'the answer has status 404'],
-  ['HTTP with a host', SHOP, '127.0.0.1:80', ''],
-  ['HTTP that is redirected', { host: 'ill.example.com' }, '127.0.0.1:80', 'the answer has status 308'],
-  ['HTTPS with a host, which SNI names', { ...HTTPS, ...SHOP }, '127.0.0.1:443', ''],
-  ['HTTPS by IPv6', { ...HTTPS, ...SHOP }, '[::1]:443', ''],
-  ['HTTPS of a host that fails', { ...HTTPS, host: 'ill.example.com' }, '127.0.0.1:443', 'the answer has status 503'],
-  ['HTTPS of another path', { ...HTTPS, ...SHOP, path: '/' }, '127.0.0.1:443', 'the answer has status 403'],
-  ['HTTPS of an unknown host', { ...HTTPS, host: 'no.example.com' }, '127.0.0.1:443', UNKNOWN_NAME],
-  ['HTTPS without a host, where SNI is needed', HTTPS, '127.0.0.1:443', UNKNOWN_NAME],
-  ['HTTPS without a host', HTTPS, '127.0.0.1:8443', 'the answer has status 404'],
-  ['HTTPS with an address as host', { ...HTTPS, host: '192.0.2.1' }, '127.0.0.1:8443', 'the answer has status 404'],
-  ['HTTPS to a port for HTTP', { ...HTTPS, ...SHOP }, '127.0.0.1:80', 'the answer is not TLS'],
-  ['HTTP to a port for HTTPS', SHOP, '127.0.0.1:443', 'the answer has status 400'],
-  ['HTTPS to a closed port', HTTPS, '127.0.0.1:444', 'nobody listens there'],
+  ['an HTTP health check without a host fails on the default backend', {}, '127.0.0.1:80', 'the answer has status 404'],
+  ['an HTTP health check with a host passes', SHOP, '127.0.0.1:80', ''],
+  [
+    'an HTTP health check fails on a redirect',
+    { host: 'ill.example.com' },
+    '127.0.0.1:80',
+    'the answer has status 308',
+  ],
+  ['an HTTPS health check sends its host as SNI and passes', { ...HTTPS, ...SHOP }, '127.0.0.1:443', ''],
+  ['an HTTPS health check passes over IPv6', { ...HTTPS, ...SHOP }, '[::1]:443', ''],
+  [
+    'an HTTPS health check fails on a 503',
+    { ...HTTPS, host: 'ill.example.com' },
+    '127.0.0.1:443',
+    'the answer has status 503',
+  ],
+  [
+    'an HTTPS health check requests the configured path',
+    { ...HTTPS, ...SHOP, path: '/' },
+    '127.0.0.1:443',
+    'the answer has status 403',
+  ],
+  [
+    'an HTTPS health check fails for an unknown host',
+    { ...HTTPS, host: 'no.example.com' },
+    '127.0.0.1:443',
+    UNKNOWN_NAME,
+  ],
+  ['an HTTPS health check without a host fails if SNI is required', HTTPS, '127.0.0.1:443', UNKNOWN_NAME],
+  [
+    'an HTTPS health check without a host fails on the default backend',
+    HTTPS,
+    '127.0.0.1:8443',
+    'the answer has status 404',
+  ],
+  [
+    'an HTTPS health check with an IP address as host reaches the default backend',
+    { ...HTTPS, host: '192.0.2.1' },
+    '127.0.0.1:8443',
+    'the answer has status 404',
+  ],
+  ['an HTTPS health check fails on a plain HTTP port', { ...HTTPS, ...SHOP }, '127.0.0.1:80', 'the answer is not TLS'],
+  ['an HTTP health check fails on an HTTPS port', SHOP, '127.0.0.1:443', 'the answer has status 400'],
+  ['an HTTPS health check fails on a closed port', HTTPS, '127.0.0.1:444', 'nobody listens there'],
 ]
 for (const [name, http, place, why] of CASES) {
   test(name, async (context) => {
@@ -71,7 +107,7 @@ for (const [name, http, place, why] of CASES) {
       new Map([['a', { check: { ...parsed.service.healthCheck, intervalMs: 50 }, places: [place], tenant: '' }]]),
     )
     const judged = () => (prober.sighting('a')?.health === 'unknown' ? undefined : prober.sighting('a'))
-    const seen = await until(judged, () => `the probe does not end. ${nginx.describe()}`)
+    const seen = await until(judged, () => `the probe did not finish. ${nginx.describe()}`)
     assert.deepEqual([seen.health, seen.why], [why === '' ? 'up' : 'down', why])
   })
 }

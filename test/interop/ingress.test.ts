@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('ingress-cases.ts, in a sandbox', async () => {
+test('GlobalService health checks work against an nginx Ingress over HTTP and HTTPS', async () => {
   await runScript([join(import.meta.dirname, 'ingress-cases.ts')])
 })

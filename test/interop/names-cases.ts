@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The names of GlobalServices as dig, drill and a resolver see them. Run in a sandbox by names.test.ts. */
+/**
+ * Tests the DNS records of GlobalServices as dig, drill and a recursive resolver see them. fleet-dns.test.ts runs this
+ * file in a sandbox.
+ */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { Resolver } from 'node:dns/promises'
@@ -28,7 +31,7 @@ const CLUSTERS = new Map([
   ['192.0.2.110', 'c'],
 ])
 const QUESTIONS = 10_000
-/** Of the clocks of our program, where a test would wait for seconds. */
+/** Factor by which the publisher's clock is sped up in tests that would otherwise wait for seconds. */
 const PACE = 20
 
 const scene = await NamesScene.open()
@@ -40,7 +43,7 @@ before(async () => {
   publisher = scene.publish()
 })
 
-/** Waits until the server at `at` answers with exactly these lines. */
+/** Waits until the DNS server at `at` returns exactly these records. */
 async function answers(at: string, type: string, ...lines: readonly string[]): Promise<void> {
   let said: readonly string[] = []
   const isSo = async () => {
@@ -50,19 +53,19 @@ async function answers(at: string, type: string, ...lines: readonly string[]): P
   await until(isSo, () => `${NAME} ${type} is ${said.join('\n') || 'nothing'}, and not ${lines.join('\n')}`)
 }
 
-/** Waits until something is wrong with the GlobalService, or nothing is, and returns the message. */
+/** Waits until the GlobalService has a problem with the given code, or none for undefined, and returns its message. */
 async function problem(of: NamesPublisher, code: string | undefined): Promise<string> {
   const isSo = () => (of.problemOf(KEY)?.code === code ? (of.problemOf(KEY)?.message ?? '') : undefined)
   return await until(isSo, () => `the problem is ${of.problemOf(KEY)?.message}, and not ${code}`, 10_000)
 }
 
-/** Of an answer, such as NXDOMAIN. */
+/** Queries the name and returns the response code, such as NXDOMAIN. */
 async function status(name = NAME): Promise<string | undefined> {
   const printed = await run(['dig', `@${scene.at}`, name, '+noall', '+comments', '+tries=1', '+time=2'])
   return / status: (\w+)/.exec(printed)?.[1]
 }
 
-test('a new server refuses questions until the GlobalServices are known, also if there are none', async () => {
+test('a new DNS server returns REFUSED until the GlobalServices are synced, even if there are none', async () => {
   await sleep(systemClock, 500)
   assert.equal(await status(), 'REFUSED')
   publisher.settled()
@@ -72,7 +75,7 @@ test('a new server refuses questions until the GlobalServices are known, also if
   )
 })
 
-test('one cluster serves: its addresses, with the TTL of the GlobalService', async () => {
+test("DNS returns the addresses of the only serving cluster with the GlobalService's TTL", async () => {
   publisher.take(KEY, decided({ ...SHOP, ttlSeconds: 30 }, 'b', 'c'))
   await answers(scene.at, 'A', `${NAME}. 30 IN A 192.0.2.10`)
   await answers(scene.at, 'AAAA', `${NAME}. 30 IN AAAA 2001:db8::a`)
@@ -80,7 +83,7 @@ test('one cluster serves: its addresses, with the TTL of the GlobalService', asy
   assert.equal(printed.trim(), '2001:db8::a')
 })
 
-test('a name is only denied while every cluster is read that may have it', async () => {
+test('DNS returns NXDOMAIN for an unknown name only while every cluster is readable', async () => {
   const isSo = async (expected: string) => {
     publisher.settled()
     const said = await Promise.all([`other.${ZONE}`, `x.${NAME}`].map((name) => status(name)))
@@ -89,17 +92,17 @@ test('a name is only denied while every cluster is read that may have it', async
   scene.unread.add('a')
   await until(
     () => isSo('SERVFAIL'),
-    () => 'an unknown name is denied',
+    () => 'an unknown name does not return SERVFAIL',
   )
   assert.equal(await status(), 'NOERROR')
   scene.unread.clear()
   await until(
     () => isSo('NXDOMAIN'),
-    () => 'an unknown name is not denied',
+    () => 'an unknown name does not return NXDOMAIN',
   )
 })
 
-test('a resolver follows the delegation', async () => {
+test("a recursive resolver follows the delegation to the fleet's DNS server", async () => {
   const [line] = await dig({ at: RESOLVER, name: NAME })
   assert.match(line ?? '', / IN A 192\.0\.2\.10$/)
   const servers = await dig({ at: RESOLVER, name: ZONE, type: 'NS' })
@@ -109,7 +112,7 @@ test('a resolver follows the delegation', async () => {
   )
 })
 
-test('CoreDNS, as the Pods of a cluster ask it, with the block that `metallb fleet dns` prints', async () => {
+test('CoreDNS resolves the zone with the server block that `metallb fleet dns` prints', async () => {
   const printed = execFileSync(join(import.meta.dirname, '../../tools/build-coredns'), { encoding: 'utf8' })
   const file = join(scene.directory, 'Corefile')
   writeFileSync(file, forwardBlockOf(ZONE, SETUP, 'a').replace(':53 {', ':5353 {'))
@@ -120,19 +123,19 @@ test('CoreDNS, as the Pods of a cluster ask it, with the block that `metallb fle
   assert.equal((await run(question)).trim(), '192.0.2.10')
 })
 
-test('weights: 10,000 questions through a resolver that shuffles, within 2 percentage points', async () => {
+test('10,000 DNS queries through a shuffling resolver match the weights within 2 percentage points', async () => {
   publisher.take(KEY, decided(SHOP))
   await until(
     async () => ((await dig({ at: scene.at, name: NAME })).join().includes('192.0.2.10') ? undefined : true),
-    () => 'only cluster a is answered',
+    () => 'only cluster a is returned',
   )
   const resolver = new Resolver({ timeout: 2000, tries: 3 })
   resolver.setServers([RESOLVER])
   const counts = new Map<string, number>()
-  // One after another: a resolver asks only once for those who want the same at the same time.
+  // The queries are sequential, because a resolver coalesces identical concurrent queries.
   for (let count = 0; count < QUESTIONS; count++) {
     const [address = '', ...others] = await resolver.resolve4(NAME)
-    assert.deepEqual(others, [], 'one address in each answer')
+    assert.deepEqual(others, [], 'each response has one address')
     const cluster = CLUSTERS.get(address) ?? address
     counts.set(cluster, (counts.get(cluster) ?? 0) + 1)
   }
@@ -142,7 +145,7 @@ test('weights: 10,000 questions through a resolver that shuffles, within 2 perce
   }
 })
 
-test('a wildcard, and the name of the zone itself', async () => {
+test('DNS serves a wildcard hostname and the zone apex', async () => {
   for (const [hostname, name] of [
     [`*.${ZONE}`, `any.${ZONE}`],
     [ZONE, ZONE],
@@ -159,12 +162,12 @@ function buildRemote(...names: readonly string[]) {
   return { hostnames: names.map((one) => `${one}.${ZONE}`), isComplete: true }
 }
 
-test('a hostname that only a remote cluster has gets an address or SERVFAIL, also below a wildcard', async () => {
+test('a hostname known only to a remote cluster resolves or returns SERVFAIL, even below a wildcard', async () => {
   publisher.takeRemote('default/known', buildRemote('*.apps', 'a.b.apps'), decided(SHOP, 'b', 'c'))
   publisher.takeRemote('default/unknown', buildRemote('lost'), null)
   await until(
     async () => (await status(`lost.${ZONE}`)) === 'SERVFAIL' || undefined,
-    () => 'a remote hostname is denied',
+    () => 'a remote hostname does not return SERVFAIL',
   )
   for (const name of ['a.b.apps', 'b.apps', 'c.b.apps', 'c.a.b.apps']) {
     assert.match((await dig({ at: RESOLVER, name: `${name}.${ZONE}` })).join(), / IN A 192\.0\.2\.10$/, name)
@@ -172,7 +175,7 @@ test('a hostname that only a remote cluster has gets an address or SERVFAIL, als
   for (const key of ['default/known', 'default/unknown']) publisher.takeRemote(key, buildRemote(), null)
 })
 
-test('a zone of more than the 2 MB that PowerDNS usually takes in one request', async () => {
+test('PowerDNS accepts a zone larger than its default request limit of 2 MB', async () => {
   const contents = [Array.from({ length: 8 }, () => `"${'x'.repeat(250)}"`).join(' ')]
   const sets = Array.from({ length: 1200 }, (_, index) => {
     return { name: `n${index}.example.net.`, type: 'TXT', ttlSeconds: 10, contents }
@@ -181,7 +184,7 @@ test('a zone of more than the 2 MB that PowerDNS usually takes in one request', 
   assert.equal((await scene.api.read('example.net'))?.length, 1 + sets.length)
 })
 
-test('a stranger learns neither the version nor the host name', async () => {
+test('the DNS server reveals neither its version nor its host name', async () => {
   for (const name of ['version.bind', 'version.server', 'version.pdns', 'id.server', 'hostname.bind']) {
     const printed = await run(['dig', `@${scene.at}`, name, 'TXT', 'CH', '+nsid', '+noall', '+comments', '+answer'])
     assert.match(printed, /status: (?:REFUSED|SERVFAIL)/, name)
@@ -189,7 +192,7 @@ test('a stranger learns neither the version nor the host name', async () => {
   }
 })
 
-test('a question by UDP, whose sender may be forged, has no answer that is much larger', async () => {
+test('UDP responses are at most four times the query size, which limits amplification attacks', async () => {
   const zone = 'many.example.net'
   const ips = ['192.0.2.53', '2001:db8::53'].flatMap((text) => parseIp(text) ?? [])
   const nameServers = Array.from({ length: 12 }, (_, index) => ({ cluster: `cluster-${index}`, ips }))
@@ -215,7 +218,7 @@ test('a question by UDP, whose sender may be forged, has no answer that is much 
   assert.equal(byTcp.trim().split('\n').length, nameServers.length)
 })
 
-test('PowerDNS goes on when our program is gone, also after a restart', async () => {
+test('PowerDNS keeps serving without the fleet controller, even after a restart', async () => {
   publisher.take(KEY, decided(SHOP, 'a', 'c'))
   await answers(scene.at, 'A', `${NAME}. 10 IN A 192.0.2.60`)
   publisher.close()
@@ -224,7 +227,7 @@ test('PowerDNS goes on when our program is gone, also after a restart', async ()
   await answers(RESOLVER, 'A', `${NAME}. 0 IN A 192.0.2.60`)
 })
 
-test('a PowerDNS that has lost its zones gets them again, and a long absence is a problem', async () => {
+test('the publisher reports a long PowerDNS outage and restores lost zones', async () => {
   publisher = scene.publish({ pace: PACE })
   publisher.take(KEY, decided(SHOP, 'a', 'b'))
   await answers(scene.at, 'A', `${NAME}. 10 IN A 192.0.2.110`)
@@ -240,13 +243,13 @@ test('a PowerDNS that has lost its zones gets them again, and a long absence is 
   await problem(publisher, undefined)
 })
 
-test('what somebody else writes into the zone is corrected', async () => {
+test('the publisher reverts external changes to the zone', async () => {
   await scene.api.change(ZONE, [{ name: `${NAME}.`, type: 'A', ttlSeconds: 5, contents: ['192.0.2.99'] }])
   await answers(scene.at, 'A', `${NAME}. 10 IN A 192.0.2.110`)
   publisher.close()
 })
 
-test('a fleet controller that has just started changes nothing, not even a wildcard', async () => {
+test('a fleet controller that has just started changes no record, not even a wildcard', async () => {
   const wildcard = { name: `*.${ZONE}.`, type: 'LUA', ttlSeconds: 10, contents: [`A "'192.0.2.10'"`] }
   await scene.api.change(ZONE, [wildcard])
   const serial = await scene.api.serialOf(ZONE)
@@ -256,7 +259,7 @@ test('a fleet controller that has just started changes nothing, not even a wildc
   assert.equal(await scene.api.serialOf(ZONE), serial)
 })
 
-test('the control port refuses everybody but the fleet controller, even with the API key', async () => {
+test('the PowerDNS control port rejects every client except the fleet controller, even with the API key', async () => {
   const [, key = ''] = readFileSync(join(scene.keys, 'pdns.conf'), 'utf8').trim().split('=')
   const request = `GET /api/v1/servers/localhost/zones HTTP/1.1\r\nHost: dns\r\nX-API-Key: ${key}\r\n\r\n`
   await assertOnlyFleetIsAnswered(scene, request, /^HTTP\/1\.1 200/)
@@ -265,10 +268,10 @@ test('the control port refuses everybody but the fleet controller, even with the
 const OTHER_KEYS = /the Pod has other keys than the fleet controller/
 for (const [name, file, says] of [
   ['another server has the address of the Pod', 'server.crt', OTHER_KEYS],
-  ['the Pod does not know our certificate', 'fleet.pem', OTHER_KEYS],
+  ["the Pod does not trust the controller's certificate", 'fleet.pem', OTHER_KEYS],
   ['the API key is wrong', 'pdns.conf', /PowerDNS refuses the API key; if the Secret has changed, restart the Pod$/],
 ] as const) {
-  test(`the message says so if ${name}`, async (context) => {
+  test(`the dnsUnreachable message names the cause if ${name}`, async (context) => {
     const keys = join(scene.directory, `wrong-${file}`)
     cpSync(scene.keys, keys, { recursive: true })
     cpSync(join(otherKeys, file), join(keys, file))
@@ -279,7 +282,7 @@ for (const [name, file, says] of [
   })
 }
 
-test('a zone that is not delegated: the message has the lines for the parent zone', async () => {
+test('the zoneNotDelegated message contains the records that the parent zone needs', async () => {
   await scene.startResolver([])
   const watching = scene.publish({ pace: 5 * PACE })
   watching.take(KEY, decided(SHOP))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A resolver (unbound), a parent zone, and a DNS server (PowerDNS) that our program fills, on addresses of the loopback
- * device. Run it in a sandbox.
+ * Fixture with a recursive resolver (unbound), a parent zone, and a DNS server (PowerDNS) that the fleet controller's
+ * publisher syncs, all on loopback addresses. It must run in a sandbox.
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -45,7 +45,7 @@ const MEMBER = { type: 'LoadBalancer', ips: [ip('192.0.2.10')], refusal: null, s
 
 export type Wish = Readonly<{ hostname: string; ttlSeconds?: number; weights: Readonly<Record<string, number>> }>
 
-/** What is decided about a GlobalService whose clusters are all up, except for `down`. */
+/** Evaluates a weighted GlobalService whose clusters are all healthy except those in `down`. */
 export function decided({ hostname, ttlSeconds = 10, weights }: Wish, ...down: readonly string[]): FleetOutcome {
   const members = Object.keys(weights)
   const service = {
@@ -81,7 +81,7 @@ export function decided({ hostname, ttlSeconds = 10, weights }: Wish, ...down: r
 
 export type Question = Readonly<{ at: string; name: string; type?: string }>
 
-/** What `dig` prints of an answer: a line for each record. */
+/** Runs dig and returns the answer section, one record per line. */
 export async function dig({ at, name, type = 'A' }: Question): Promise<readonly string[]> {
   const printed = await run(['dig', `@${at}`, name, type, '+noall', '+answer', '+tries=1', '+time=2'])
   return printed.split('\n').flatMap((line) => (line === '' ? [] : line.replaceAll(/\s+/g, ' ')))
@@ -91,7 +91,7 @@ export class NamesScene {
   readonly directory = join(sandboxDirectory() ?? '', 'names')
   readonly keys = join(this.directory, 'keys')
   readonly podIp = OURS
-  /** Another client of the API. */
+  /** Second client of the PowerDNS API, independent of the publisher. */
   readonly api = new PowerDns(new ControlPort(OURS, this.keys))
   /** Clusters that cannot be read. */
   readonly unread = new Set<string>()
@@ -113,12 +113,12 @@ export class NamesScene {
     return OURS
   }
 
-  /** GlobalServices whose problem changed, in order. */
+  /** Keys of the GlobalServices whose problem changed, in order. */
   get changes(): readonly string[] {
     return this.#changes
   }
 
-  /** With the zones that it had, or without any. */
+  /** Starts PowerDNS with its previous zones, or with none if `isEmpty` is set. */
   async startServer({ isEmpty = false } = {}): Promise<void> {
     const directory = join(this.directory, 'pdns')
     if (isEmpty) rmSync(directory, { recursive: true })
@@ -130,7 +130,10 @@ export class NamesScene {
     await this.#server?.ended()
   }
 
-  /** A resolver for which example.com has these lines more. It caches nothing, so that each question reaches our server. */
+  /**
+   * Starts or restarts the resolver with these additional records in example.com. It caches nothing, so every query
+   * reaches PowerDNS.
+   */
   async startResolver(lines: readonly string[] = delegationOf(ZONE, SETUP)): Promise<void> {
     this.#resolver?.signal('SIGKILL')
     await this.#resolver?.ended()
@@ -171,7 +174,7 @@ auth-zone:
     await this.#resolver.said('start of service')
   }
 
-  /** Our program's part that fills the server. `pace` makes its clock run faster. */
+  /** Creates the fleet controller's DNS publisher. `pace` is the factor by which its clock is sped up. */
   publish({ pace = 1, servers = serversAt(this.keys, OURS) } = {}): NamesPublisher {
     const clock: Clock = {
       ...systemClock,

@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('names of GlobalServices, with PowerDNS, unbound, dig and drill (names-cases.ts, in a sandbox)', async () => {
+test('GlobalService hostnames resolve through PowerDNS, unbound, dig and drill', async () => {
   await runScript(['--test-force-exit', join(import.meta.dirname, 'names-cases.ts')])
 })

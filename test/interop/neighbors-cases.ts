@@ -83,15 +83,15 @@ async function assertNeighbors(scene: FailoverScene, owners: ReadonlyMap<string,
   return count
 }
 
-test('no host loses an address, a route or its VRRP role, or learns a wrong MAC address', async (context) => {
+test("the speaker's probes and announcements cost no host an address, route or VRRP role, and poison no neighbor cache", async (context) => {
   const scene = await buildScene({ nodes: [NODE, DHCPCD, NETWORKD], addresses: SERVICES, preferred: NODE })
   writeFileSync(
     join(scene.manifests, 'peer.json'),
     JSON.stringify(peer('router', { myASN: 64512, peerASN: 64513, interface: 'eth0' })),
   )
   for (const host of [DHCPCD, NETWORKD]) await runIp(scene, host, '-4 address flush dev eth0')
-  // The VRRP hosts are routers. Otherwise keepalived's own advertisements would lack the router flag, which deletes routes
-  // (RFC 4861 §7.2.5), and the kernel's router solicitations would pass for ours.
+  // The VRRP hosts must be routers. Otherwise keepalived's advertisements would lack the router flag, which deletes
+  // routes (RFC 4861 §7.2.5), and the kernel's router solicitations would be mistaken for the speaker's.
   for (const host of [NODE, 'visitor']) await scene.host(host).run(['sysctl', '-w', 'net.ipv6.conf.all.forwarding=1'])
   await runIp(scene, NODE, 'address add 2001:db8::11/64 dev eth0 nodad')
   const dhcpcd = startDhcpcd(scene, { host: DHCPCD, address: DHCPCD_ADDRESS, gateway: GATEWAY })
@@ -108,7 +108,7 @@ test('no host loses an address, a route or its VRRP role, or learns a wrong MAC 
   const capture = await startCapture(scene)
   const [masterLog, backupLog] = [master.log, backup.log]
 
-  // First the speaker's node is the VRRP master.
+  // In the first phase, the speaker's node is the VRRP master.
   await scene.start(NODE)
   await scene.host('client').run(['sysctl', '-w', 'net.ipv6.conf.eth0.dad_transmits=3'])
   await runIp(scene, 'client', `address add ${TENTATIVE}/64 dev eth0`)
@@ -124,7 +124,7 @@ test('no host loses an address, a route or its VRRP role, or learns a wrong MAC 
   assert.deepEqual([master.log, backup.log].map(listTransitions), [masterLog, backupLog].map(listTransitions))
   const packets = capture.log
 
-  // Then the floating addresses move away while it goes on probing.
+  // In the second phase, the floating addresses move away while the speaker keeps probing.
   for (const host of [DHCPCD, NETWORKD, 'client']) await scene.host(host).run(['ping', '-c', '1', GATEWAY])
   master.signal('SIGTERM')
   await probeAll(scene, [DHCPCD_ADDRESS, NETWORKD_ADDRESS])
@@ -153,7 +153,7 @@ test('no host loses an address, a route or its VRRP role, or learns a wrong MAC 
   const sources = packets.matchAll(/IP6 (\S+) > \S+ ICMP6, (?:router \w+|neighbor solicitation, who has 2001)/g)
   assert.deepEqual(new Set(Array.from(sources, ([, source]) => source)), new Set(['fe80::ff:fe00:b']))
 
-  // The control shows that this test can fail: requests from 0.0.0.0 do make dhcpcd delete its address.
+  // As a control that this test can fail, check that ARP requests from 0.0.0.0 do make dhcpcd delete its address.
   await scene
     .host('client')
     .run(['arping', '-0', '-c', '3', '-W', '0.2', '-I', 'eth0', DHCPCD_ADDRESS])
@@ -163,7 +163,7 @@ test('no host loses an address, a route or its VRRP role, or learns a wrong MAC 
   await monitors[0]?.said('Deleted', TIMEOUT_MS)
 })
 
-test('a Linux router with proxy ARP and its default delay is reported as a proxy, and not as a conflict', async () => {
+test('the speaker reports a Linux router with proxy ARP and its default delay as a proxy, not as a conflict', async () => {
   const scene = await buildLookScene({ nodes: [NODE], addresses: someAddresses(5) })
   await runIp(scene, 'visitor', 'address add 198.18.255.254/16 dev eth0')
   const settings = ['ip_forward=1', 'conf.eth0.proxy_arp_pvlan=1', 'neigh.eth0.proxy_delay=80', 'conf.all.rp_filter=1']

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Starts the network daemons of other hosts on the lab's switch, and sends probes through a speaker. */
+/** Starts dhcpcd, systemd-networkd and keepalived on test hosts, and sends address probes through a speaker. */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -15,7 +15,7 @@ export const TIMEOUT_MS = 40_000
 
 type StaticAddress = Readonly<{ host: string; address: string; gateway: string }>
 
-/** Starts dhcpcd with a static address in a /24. It gets directories of its own, and runs no hooks. */
+/** Starts dhcpcd with a static address in a /24. It gets private state directories and runs no hooks. */
 export function startDhcpcd(scene: FailoverScene, { host, address, gateway }: StaticAddress): Program {
   const lines = ['nodev', 'noipv4ll', 'ipv4only', `static ip_address=${address}/24`, `static routers=${gateway}`]
   const file = writeConfig(scene, `dhcpcd-${host}.conf`, lines)

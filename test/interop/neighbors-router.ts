@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `node neighbors-router.ts SOURCE` sends one router advertisement on eth0, which makes SOURCE a default router. */
+/**
+ * Script that sends one router advertisement on eth0, which makes the address in its first argument a default router.
+ */
 import assert from 'node:assert/strict'
 import { parseIp } from '../../src/lib/ip.ts'
 import { ipBytes, UNSPECIFIED } from '../../src/lib/ip-bytes.ts'

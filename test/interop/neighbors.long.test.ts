@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('unsolicited packets harm neither dhcpcd, systemd-networkd, keepalived nor the kernel (neighbors-cases.ts, in a sandbox)', async (context) => {
+test("the speaker's unsolicited packets do not disrupt dhcpcd, systemd-networkd, keepalived or the kernel", async (context) => {
   const output = await runScript([join(import.meta.dirname, 'neighbors-cases.ts')])
   for (const figure of output.match(/captured .*/g) ?? []) context.diagnostic(figure)
 })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Our speaker with the routers of router-habits-rows.ts, all at once. Run by router-habits.test.ts. */
+/** Tests the speaker against all routers of router-quirks-table.ts at once. router-quirks.test.ts runs this file. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -70,13 +70,13 @@ function peers(...words: readonly string[]): Promise<string> {
   return run([join(ROOT, 'bin/metallb'), 'peers', ...words, '--run-dir', join(sandboxDirectory() ?? '', 'run-node')])
 }
 
-/** What the replayed router has printed, in lines that begin with this word. */
+/** Returns the lines that the emulated router has printed and that start with the prefix. */
 function heardBy(name: string, word: string): string[] {
   const lines = scene.logOf(replayed).split('\n')
   return lines.filter((line) => line.startsWith(`${name} ${word}`)).map((line) => line.slice(name.length + 1))
 }
 
-/** Waits until the only route of this FRR has that next hop. */
+/** Waits until the router's only route has the given next hop. */
 async function routesVia(router: Router, nextHop: string): Promise<void> {
   const shown = async () =>
     (await router.routes()).map((one) => `${one.prefix} ${one.nextHops.join()} ${one.communities.join()}`).join()
@@ -87,7 +87,7 @@ async function routesVia(router: Router, nextHop: string): Promise<void> {
 }
 
 for (const { name, title, lacking = [] } of REPLAYED) {
-  test(`${title} (${name}) gets its routes, and neither side complains`, async () => {
+  test(`an emulated ${title} (${name}) receives its routes without a protocol error`, async () => {
     const ipv6 = lacking.includes('IPv6') ? [] : [`route fd11::1/128 ${scene.ipv6('node')} ${OURS} 64500:1`]
     const expected = [`route 198.51.100.1/32 ${us} ${OURS} 64500:1`, ...ipv6]
     const isThere = async () => (heardBy(name, 'route').length >= expected.length ? true : undefined)
@@ -103,7 +103,7 @@ type Shown = Readonly<{
   capabilities: { leftOut: string[]; lacking: string[] }
 }>
 
-test('`peers` shows the hold time of each router, what was left out, and what is lacking', async () => {
+test("`peers` shows each router's hold time and the omitted and missing capabilities", async () => {
   const [json, table, one] = await Promise.all([peers('-o', 'json'), peers(), peers('ios-names')])
   const document: { peers: readonly Shown[] } = JSON.parse(json)
   for (const { name, habits, leftOut = [], lacking = [] } of REPLAYED) {
@@ -120,9 +120,10 @@ test('`peers` shows the hold time of each router, what was left out, and what is
   assert.match(one, /^ {2}left out +extended message\n {2}lacking +graceful restart$/m)
 })
 
-for (const { name, title } of WITH_FRR) test(`FRR as in ${title} gets its route`, () => routesVia(frr(name), us))
+for (const { name, title } of WITH_FRR)
+  test(`FRR configured like ${title} receives its route`, () => routesVia(frr(name), us))
 
-test('FRR with its own defaults has a session, and takes no routes without a policy', async () => {
+test('FRR with its default settings establishes the session but accepts no routes without a policy', async () => {
   const router = frr('no-policy')
   const isComplete = async () => ((await router.session(us)).endOfRib.length > 0 ? true : undefined)
   await eventually(isComplete, () => router.describe())
@@ -130,7 +131,7 @@ test('FRR with its own defaults has a session, and takes no routes without a pol
   assert.match(await router.command('show bgp summary'), /\(Policy\)/)
 })
 
-test('the node gets another address: the router drops the old next hop long before its hold time', async () => {
+test("when the node's address changes, the router drops the old next hop long before its hold time expires", async () => {
   await routesVia(frr('range'), us)
   await scene
     .host('node')
@@ -139,7 +140,7 @@ test('the node gets another address: the router drops the old next hop long befo
   assert.match(scene.logOf(speaker), new RegExp(`session down: this node no longer has the address ${us}`))
 })
 
-test('docs/dev/routers-tested.md has a row for each of these routers', () => {
+test('docs/dev/routers-tested.md has a row for each tested router', () => {
   const guide = readFileSync(join(ROOT, 'docs/dev/routers-tested.md'), 'utf8')
   for (const { title } of [...REPLAYED, ...WITH_FRR]) assert.ok(guide.includes(`\n| ${title} |`), title)
 })

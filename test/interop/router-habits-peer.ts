@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Plays each router of router-habits-rows.ts on a port of its own, for the node at the address in the argument. */
+/**
+ * Child process that emulates each router of router-quirks-table.ts on a separate port. Its argument is the node's
+ * address.
+ */
 import { formatIp } from '../../src/lib/ip.ts'
 import { formatCidr } from '../../src/lib/prefix.ts'
 import { openPeerSockets } from '../../src/os/peer-sockets.ts'

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Routers that cannot be installed, with the habits that public documents show; docs/dev/routers-tested.md names the
- * documents. They show which capabilities a router has, and not its bytes: those follow the RFCs. Assumed for all: the
- * order of capabilities and messages, IPv6 beside IPv4, a password, and that communities are taken.
+ * Table of routers that cannot be installed here, with the quirks shown in the public documents listed in
+ * docs/dev/routers-tested.md. The documents give a router's capabilities but not their encoding, which here follows the
+ * RFCs. For all routers these are assumed: the order of capabilities and messages, IPv6 support, a password, and that
+ * communities are accepted.
  */
 import { fourOctetAs, type Habits, IPV4, IPV6, REFRESH, refusing } from '../bgp/odd-router.ts'
 
@@ -11,21 +12,26 @@ export const PASSWORD = 'a-secret'
 export const FIRST_PORT = 2000
 
 export type Replayed = Readonly<{
-  /** Of its BGPPeer. */
+  /** Name of the router's BGPPeer. */
   name: string
-  /** As the guide names it. */
+  /** Name of the router in docs/dev/routers-tested.md. */
   title: string
   habits: Habits
-  /** What our last OPEN leaves out, and what the session lacks of a BGPPeer with IPv6 and graceful restart. */
+  /**
+   * Capabilities that the speaker's last OPEN omits. `missing` lists the features that a BGPPeer with IPv6 and graceful
+   * restart does not get.
+   */
   leftOut?: readonly string[]
   lacking?: readonly string[]
 }>
 
 const USUAL = [IPV4, IPV6, REFRESH, fourOctetAs(THEIRS)]
 const [OLD_REFRESH, ENHANCED_REFRESH, EXTENDED_NEXT_HOP] = ['8000', '4600', '0506000100010002']
-/** For multiprotocol, refresh and restart, by the old code and the new one. */
+/**
+ * Dynamic capability for multiprotocol, route refresh and graceful restart, under the deprecated and the current code.
+ */
 const DYNAMIC = ['4200', '4303010240']
-/** Graceful restart, 120 s: as a helper, as a helper with the N bit, and for IPv4. */
+/** Graceful restart capability with 120 s: helper only, helper with the N bit, and restarting for IPv4. */
 const [HELPER, HELPER_N, RESTARTS] = ['40020078', '40024078', '4006007800010100']
 const [ADD_PATH_RECEIVE, LONG_LIVED_HELPER] = ['450400010101', '4700']
 const [END_OF_RIB, KEEPALIVE] = ['0200000000', '04']
@@ -89,7 +95,10 @@ export const REPLAYED: readonly Replayed[] = [
   },
 ]
 
-/** Systems that run FRR: the real FRR plays them, with lines of their templates beside those of lab/routers/frr-config.ts. */
+/**
+ * Systems that are based on FRR. The real FRR stands in for them, with lines from their templates added to those of
+ * lab/routers/frr-config.ts.
+ */
 export const WITH_FRR = [
   { name: 'opnsense', title: 'OPNsense', lines: [' bgp default ipv4-unicast', ' bgp graceful-restart'] },
   { name: 'vyos', title: 'VyOS', lines: [' no bgp network import-check'] },

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the guide to routers promises of its configurations, one after another. Run by routers-guide.test.ts. */
+/**
+ * Tests, in sequence, the behaviour that docs/guides/routers.md claims for its configurations. routers-guide.test.ts
+ * runs this file.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -27,13 +30,13 @@ import {
 } from './routers-guide-scene.ts'
 
 const LIMIT = 200
-/** FRR has noticed the end of BFD by then, as BIRD has. */
+/** By this time FRR has noticed that BFD is down, as BIRD already has. */
 const AFTER_BFD_MS = 500
 
 const [speaker] = await start()
 assert.ok(speaker)
 
-test('routes of the pools come in from all nodes, others do not, and nothing is sent back', async () => {
+test("the guide's routers accept pool routes from all nodes, filter other routes, and advertise nothing back", async () => {
   for (const address of [INSIDE, EDGE]) await forwarding(ROUTERS, address, NODES)
   for (const router of ['frr-each', 'bird-each']) {
     const isSo = async () => {
@@ -42,16 +45,17 @@ test('routes of the pools come in from all nodes, others do not, and nothing is 
     }
     await eventually(isSo, () => `${router} does not forward IPv6 to both nodes`)
   }
-  for (const router of ROUTERS) assert.deepEqual(await nodesAt(router, OUTSIDE), [], `${router} has the other pool`)
+  for (const router of ROUTERS)
+    assert.deepEqual(await nodesAt(router, OUTSIDE), [], `${router} has a route to the unlisted pool`)
   for (const node of NODES) {
     const isUp = async () => ((await peersOf(node)).every(({ bfd }) => bfd?.state === 'Up') ? true : undefined)
-    await eventually(isUp, () => `BFD is not up everywhere on ${node}`)
+    await eventually(isUp, () => `not all BFD sessions are up on ${node}`)
     const seen = (await peersOf(node)).map(({ name, state, received }) => `${name} ${state} ${received.announced}`)
     assert.deepEqual(seen.toSorted(), ROUTERS.map((name) => `${name} Established 0`).toSorted())
   }
 })
 
-test('the list that the command prints for all pools lets the other pool in', async () => {
+test('the output of `metallb prefix-list` makes the routers accept an additional pool', async () => {
   await routers.frr.command(`configure terminal\n${(await prefixList('frr', scene.manifests())).trimEnd()}`)
   await routers.frr.command('clear bgp ipv4 unicast * soft in')
   await routers.bird.configure(
@@ -60,14 +64,14 @@ test('the list that the command prints for all pools lets the other pool in', as
   await forwarding(['frr', 'bird'], OUTSIDE, NODES)
 })
 
-test('a node dies: routers use the other one long before the hold time, and both when it is back', async () => {
+test("the guide's routers fail over from a dead node long before the hold time, and use it again when it returns", async () => {
   await run(['ip', 'link', 'set', 'node-2', 'down'])
   await forwarding(ROUTERS, INSIDE, ['node-1'])
   await run(['ip', 'link', 'set', 'node-2', 'up'])
   await forwarding(ROUTERS, INSIDE, NODES)
 })
 
-test('a node is drained: routers stop using its routes before it withdraws them', async () => {
+test("the guide's routers stop using a drained node before it withdraws its routes", async () => {
   writeNodes('node-1')
   await forwarding(ROUTERS, INSIDE, ['node-2'])
   for (const router of ROUTERS) {
@@ -78,7 +82,7 @@ test('a node is drained: routers stop using its routes before it withdraws them'
   await forwarding(ROUTERS, INSIDE, NODES)
 })
 
-test('a speaker restarts: FRR keeps the routes of its node, and BIRD uses the other one', async () => {
+test('while a speaker restarts, FRR retains its routes and BIRD uses the other node', async () => {
   speaker.signal('SIGTERM')
   await speaker.ended()
   await forwarding(['bird', 'bird-each'], INSIDE, ['node-2'])
@@ -88,7 +92,7 @@ test('a speaker restarts: FRR keeps the routes of its node, and BIRD uses the ot
   await forwarding(ROUTERS, INSIDE, NODES)
 })
 
-test('more routes than the limit: FRR ends the sessions until there are fewer, BIRD keeps the first ones', async () => {
+test('above the prefix limit, FRR closes the sessions until the count drops and BIRD keeps the first routes', async () => {
   const services = Array.from({ length: LIMIT + 10 }, (_, index) =>
     service(`many-${index}`, [`198.51.100.${index + 20}`]),
   )

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The guide to routers, played: two nodes with the guide's objects, and FRR and BIRD with its configurations, each once as
- * it is and once with the lines that name each node, and with IPv6.
+ * Fixture that runs docs/guides/routers.md: two nodes with the guide's objects, and FRR and BIRD with the guide's
+ * configurations. Each router runs twice, once unchanged and once with per-node neighbors and IPv6.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -20,13 +20,13 @@ const ROOT = join(import.meta.dirname, '../..')
 export const NODES = ['node-1', 'node-2'] as const
 export const ROUTERS = ['frr', 'bird', 'frr-each', 'bird-each'] as const
 export type RouterName = (typeof ROUTERS)[number]
-/** Each is the address of a Service; the last one is in a pool that the guide's prefix list does not have. */
+/** Service addresses. The last one is in a pool that the guide's prefix list does not include. */
 export const [INSIDE, EDGE, OUTSIDE] = ['198.51.100.7', '203.0.113.250', '192.0.2.1']
 export const INSIDE_IPV6 = '2001:db8:1::'
 const METALLB = join(ROOT, 'bin/metallb')
 const GUIDE = readFileSync(join(ROOT, 'docs/guides/routers.md'), 'utf8')
 
-/** The block of the guide that begins with this comment. */
+/** Returns the guide's code block that starts with the comment `# title`. */
 function printed(title: string): string {
   const blocks = [...GUIDE.matchAll(/^```\w*\n(.*?)^```$/gms)].map(([, text = '']) => text)
   const found = blocks.find((text) => text.startsWith(`# ${title}\n`))
@@ -42,18 +42,18 @@ export function replaced(text: string, before: RegExp, now: string): string {
 export const CONFIGURATIONS = { frr: printed('/etc/frr/frr.conf'), bird: printed('/etc/bird/bird.conf') }
 const IPV6_POOL = { ...advertisement('ipv6', { addresses: [`${INSIDE_IPV6}/120`] }), kind: 'IPAddressPool' }
 
-/** The configuration with the part that begins and ends like this once more, for IPv6. */
+/** Returns the configuration with a copy of the matching section added for IPv6. */
 function repeated(configuration: string, part: RegExp): string {
   const [found = ''] = part.exec(configuration) ?? []
   return replaced(configuration, part, `${found}${found.replaceAll('ipv4', 'ipv6')}`)
 }
 
-/** What `metallb prefix-list` prints for that router. */
+/** Returns the output of `metallb prefix-list` for the given router type. */
 export async function prefixList(router: 'frr' | 'bird', path: string, input = ''): Promise<string> {
   return await run([METALLB, 'prefix-list', path, '-o', router], input)
 }
 
-/** What the guide says for each node and for IPv6, done to its configurations. */
+/** Returns the guide's configurations with its instructions for per-node neighbors and for IPv6 applied. */
 async function varied(): Promise<Readonly<Record<'frr-each' | 'bird-each', string>>> {
   const pool = JSON.stringify(IPV6_POOL)
   const frr = replaced(CONFIGURATIONS.frr, /^ bgp listen range .*\n/m, printed('frr: each node'))
@@ -66,12 +66,12 @@ async function varied(): Promise<Readonly<Record<'frr-each' | 'bird-each', strin
   }
 }
 
-/** Long enough to look at routes that are the last choice, however busy the machine is. */
+/** Speaker options with a drain time long enough to inspect deprioritized routes, even on a loaded machine. */
 export const DRAINING = { flags: ['--bgp-drain-time=30s'] }
 
 export const scene = await BgpScene.build([...NODES, ...ROUTERS])
 
-/** The guide's objects. Its BGPPeer is there for each router, with the address that this one has here. */
+/** Returns the guide's objects, with its BGPPeer repeated for each test router's address. */
 function guideObjects(): Manifest[] {
   const objects = parseAllDocuments(printed('cluster.yaml')).map((document) => fieldsOf(document.toJS()))
   return objects.flatMap((object) => {
@@ -96,7 +96,7 @@ const [bird, birdEach] = [scene.router('bird', 'bird'), scene.router('bird', 'bi
 assert.ok(frr instanceof Frr && frrEach instanceof Frr && bird instanceof Bird && birdEach instanceof Bird)
 export const routers = { frr, bird, 'frr-each': frrEach, 'bird-each': birdEach }
 
-/** Writes the Nodes, of which one may be drained. */
+/** Writes the Node manifests, optionally marking one node as drained. */
 export function writeNodes(drained?: string): void {
   const nodes = NODES.map((name) => {
     const annotations = name === drained ? { 'metallb.io/drain': 'new kernel' } : {}
@@ -105,7 +105,7 @@ export function writeNodes(drained?: string): void {
   scene.write('nodes', nodes)
 }
 
-/** Starts all routers, and a speaker on each node; resolves to the speakers. */
+/** Starts all routers and a speaker on each node, and returns the speakers. */
 export async function start(): Promise<readonly Program[]> {
   writeNodes()
   const services = [INSIDE, EDGE, OUTSIDE, INSIDE_IPV6].flatMap((ip, index) => service(`web-${index}`, [ip]))
@@ -115,13 +115,13 @@ export async function start(): Promise<readonly Program[]> {
   return await Promise.all(NODES.map((name) => scene.speaker(name, DRAINING)))
 }
 
-/** The nodes to which the kernel of a router forwards for an address. */
+/** Returns the nodes to which a router's kernel forwards traffic for the address. */
 export async function nodesAt(router: RouterName, address: string): Promise<readonly string[]> {
   const route = await scene.host(router).run(['ip', 'route', 'show', address])
   return NODES.filter((name) => route.includes(`via ${scene.ipv4(name)} `))
 }
 
-/** Waits until these routers forward to exactly these nodes for an address. */
+/** Waits until each of the routers forwards the address to exactly these nodes. */
 export async function forwarding(
   names: readonly RouterName[],
   address: string,
@@ -137,7 +137,7 @@ export async function forwarding(
   }
 }
 
-/** What `metallb peers` says of a session, as far as the guide is about it. */
+/** One peer in the output of `metallb peers`, limited to the fields that the guide covers. */
 export type SeenPeer = Readonly<{
   name: string
   state: string

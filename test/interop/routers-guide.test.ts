@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('routers-guide-cases.ts, in a sandbox', async () => {
+test('the FRR and BIRD configurations in docs/guides/routers.md behave as documented', async () => {
   await runScript([join(import.meta.dirname, 'routers-guide-cases.ts')])
 })

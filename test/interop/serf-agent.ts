@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Serf's agent in a host of the lab: hashicorp's own memberlist, and what it thinks of the members. */
+/**
+ * Controls a serf agent on a test host. serf embeds hashicorp/memberlist and serves as the reference implementation.
+ */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,12 +15,12 @@ export type SerfPlan = Readonly<{
   key?: Uint8Array | undefined
   tags?: Readonly<Record<string, string>>
   isCompressing?: boolean
-  /** Where it is bound; the host's IPv4 address by default. */
+  /** Address to bind. Defaults to the host's IPv4 address. */
   address?: string
-  /** How often it tries to reach again whom it lost; its default is 30 s. */
+  /** Interval in seconds at which serf reconnects to failed members. Defaults to 30. */
   reconnectEveryS?: number
 }>
-/** `failed` is dead in memberlist's words. */
+/** Member status as serf reports it. `failed` corresponds to memberlist's dead state. */
 export type SerfStatus = 'alive' | 'leaving' | 'left' | 'failed'
 export type SerfMember = Readonly<{
   name: string
@@ -44,7 +46,7 @@ export class SerfAgent {
     this.program = new Program({ name, command, host }, directory)
   }
 
-  /** Starts one, bound to the host's address, alone until it joins. Its name is the host's. */
+  /** Starts an agent that is named after the host and bound to its address. It has not joined any cluster yet. */
   static async start(host: Host, directory: string, plan: SerfPlan): Promise<SerfAgent> {
     const { profile, key, tags = {}, isCompressing = true, reconnectEveryS = 30, address = host.plan.address } = plan
     const file = join(directory, `${host.name}.json`)
@@ -56,7 +58,7 @@ export class SerfAgent {
     const command = ['serf', 'agent', ...place, ...flags, `-config-file=${file}`]
     const agent = new SerfAgent(host, directory, command)
     await agent.program.said('agent: Serf agent starting')
-    // It answers its own commands a moment later.
+    // The agent's RPC interface becomes available a moment later.
     await until(
       () => agent.members().catch(() => undefined),
       () => agent.program.describe(),
@@ -64,7 +66,7 @@ export class SerfAgent {
     return agent
   }
 
-  /** Whether it says that the other one answered. */
+  /** Runs `serf join` and returns whether it succeeded. */
   async join(other: Host): Promise<boolean> {
     return await this.#serf('join', `${other.plan.address}:${RING_PORT}`).then(
       () => true,
@@ -81,17 +83,17 @@ export class SerfAgent {
     return (await this.members()).find((member) => member.name === name)
   }
 
-  /** Changes its metadata, and tells the ring. */
+  /** Sets a tag, which changes the agent's metadata and broadcasts it. */
   async setTag(name: string, value: string): Promise<void> {
     await this.#serf('tags', '-set', `${name}=${value}`)
   }
 
-  /** Says goodbye; the agent ends. */
+  /** Leaves the cluster gracefully, after which the agent exits. */
   async leave(): Promise<void> {
     await this.#serf('leave')
   }
 
-  /** Waits until it gives a member this status. */
+  /** Waits until the agent reports the member with the given status, and returns that member. */
   async sees(name: string, status: SerfStatus, patienceMs: number): Promise<SerfMember> {
     let latest: SerfMember | undefined
     const isSo = async (): Promise<SerfMember | undefined> => {
@@ -107,7 +109,10 @@ export class SerfAgent {
     return await until(isSo, otherwise, patienceMs)
   }
 
-  /** Waits until it has a member's metadata; those that are none of its own it shows as the member's role. */
+  /**
+   * Waits until the agent has received a member's metadata. serf shows metadata that is not in its tag format as the
+   * member's role.
+   */
   async showsRole(name: string, role: string): Promise<void> {
     let latest: string | undefined
     const isSo = async (): Promise<true | undefined> => {
@@ -117,13 +122,13 @@ export class SerfAgent {
     await until(isSo, () => `serf should show that ${name} is ${role}, and it shows ${latest}`)
   }
 
-  /** Waits until its log holds a word. */
+  /** Waits until the agent's log contains the text. */
   async saysThat(word: string, patienceMs: number): Promise<void> {
     const isSo = (): true | undefined => (this.said(word).length > 0 ? true : undefined)
-    await until(isSo, () => `serf should say ${word}. ${this.program.describe()}`, patienceMs)
+    await until(isSo, () => `serf should log ${word}. ${this.program.describe()}`, patienceMs)
   }
 
-  /** Lines of its log that hold a word. */
+  /** Returns the lines of the agent's log that contain the text. */
   said(word: string): readonly string[] {
     return (readText(this.#log) ?? '').split('\n').filter((line) => line.includes(word))
   }

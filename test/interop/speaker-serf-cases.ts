@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A speaker beside a member that is none of ours, as it tells people of it. Run by speaker-serf.test.ts. */
+/**
+ * Tests a speaker in a memberlist with a serf agent, observed through --memberlist-debug. speaker-serf.test.ts runs
+ * this file.
+ */
 import assert from 'node:assert/strict'
 import { rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -14,7 +17,10 @@ import { took } from './gossip-scene.ts'
 
 const METALLB = join(import.meta.dirname, '../../bin/metallb')
 const [OURS, THEIRS] = ['node-1', 'node-2'] as const
-/** `4 × max(1, log10(2)) × 1 s` of suspicion, at most two probes before it, and a processor that is busy. */
+/**
+ * The suspicion timeout is `4 × max(1, log10(2)) × 1 s`. The upper bound adds at most two probes and slack for a loaded
+ * machine.
+ */
 const SUSPECT_MS = 4000
 const DEAD_MS = 10_000
 
@@ -27,7 +33,7 @@ const WRONG = {
 
 type Told = Readonly<{ members: ReadonlyMap<string, string>; leaders: ReadonlyMap<string, string> }>
 
-/** What --memberlist-debug prints: each member's state and kind, and each address's leader. */
+/** Parses the output of --memberlist-debug into each member's state and kind, and each address's leader. */
 async function told(scene: FailoverScene): Promise<Told> {
   const run = join(dirname(scene.manifests), `run-${OURS}`)
   const text = await scene.host(OURS).run([METALLB, 'speaker', '--memberlist-debug', '--run-dir', run])
@@ -45,12 +51,13 @@ async function told(scene: FailoverScene): Promise<Told> {
   }
 }
 
-test('serf hears of ours when that answers, leads what the election gives it, and its part is ours when memberlist calls it dead', async () => {
+test('a speaker becomes visible to serf once ready, shares the election with it, and takes over when it is declared dead', async () => {
   const nodes = [OURS, THEIRS]
   const scene = await buildScene({ nodes, launcher: LAUNCHER_FOR_SERF })
   const serf = new Serf(scene, THEIRS)
   await serf.program.said('agent: Serf agent starting')
-  // With this error ours cannot answer. It learns the members, and must stay unknown to them until it does answer.
+  // This error keeps the speaker from becoming ready. It learns the members but must stay invisible to them until it
+  // can announce.
   const wrong = join(scene.manifests, 'wrong.json')
   writeFileSync(wrong, JSON.stringify(WRONG))
   const speaker = scene.launch(OURS)
@@ -65,7 +72,7 @@ test('serf hears of ours when that answers, leads what the election gives it, an
   assert.equal(members.get(THEIRS), 'alive memberlist')
   const elected = scene.addresses.map((ip) => [ip, rankingOf({ candidates: nodes, ads: [], ip })[0]] as const)
   assert.deepEqual(leaders, new Map(elected))
-  assert.deepEqual(new Set(leaders.values()), new Set(nodes), 'each of them leads some')
+  assert.deepEqual(new Set(leaders.values()), new Set(nodes), 'each member leads some addresses')
 
   serf.program.signal('SIGKILL')
   let latest: Told = { members, leaders }

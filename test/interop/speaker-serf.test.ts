@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('a speaker in a ring with serf (speaker-serf-cases.ts, in a sandbox)', async () => {
+test('a speaker shares a memberlist and the layer 2 election with a serf agent', async () => {
   await runScript([join(import.meta.dirname, 'speaker-serf-cases.ts')])
 })

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The same questions to FRR's vtysh and to ours, about one session from its two ends and about one that does not come up:
- * what scripts find in the one answer they find in the other. Run by vtysh.test.ts.
+ * Runs the same commands on FRR's vtysh and on the speaker's vtysh shim, at the two ends of one session and for a
+ * session that stays down. Fields that scripts read from one must be present in the other. vtysh.test.ts runs this
+ * file.
  */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
@@ -12,7 +13,7 @@ import { isUp, ourPeerIs } from './bfd-scene.ts'
 import { advertisement, node, peer, pool, service } from './bgp-objects.ts'
 import { BgpScene, eventually } from './bgp-scene.ts'
 
-/** The session is inside an AS, where routes have a local preference; nobody is at the address of another AS. */
+/** The working session is iBGP, so its routes have a local preference. The eBGP peer's address is unreachable. */
 const [ASN, ANOTHER_ASN] = [64_500, 64_501]
 const NOBODY = '192.168.1.99'
 const METALLB = join(import.meta.dirname, '../../bin/metallb')
@@ -59,7 +60,7 @@ scene.write('all', [
 await Promise.all([start(router), scene.speaker('node')])
 const scripted = { host: 'node', name: 'router', says: () => router.describe() }
 await ourPeerIs(scripted, isUp)
-// FRR and our speaker only have the field `lastResetDueTo` after a reset.
+// FRR and the speaker only have the field `lastResetDueTo` after a reset.
 await router.command('clear bgp *')
 await ourPeerIs(scripted, (one) => isUp(one) && one.flaps > 0)
 await eventually(
@@ -67,10 +68,13 @@ await eventually(
   () => router.describe(),
 )
 
-/** Names that are data: addresses, prefixes. */
+/** Matches JSON keys that are data, such as addresses and prefixes. */
 const DATA = /[.:]/
 
-/** `peers.*.state string` for each value; all that stands under names that are data, or in a list, is as one. */
+/**
+ * Returns the path and type of each JSON value, such as `peers.*.state string`. Data keys and list indexes are
+ * collapsed.
+ */
 function shapeOf(value: unknown, path = ''): string[] {
   if (typeof value !== 'object' || value === null) return [`${path} ${typeof value}`]
   if (Array.isArray(value)) return [`${path} list`, ...value.flatMap((item) => shapeOf(item, `${path}[]`))]
@@ -91,8 +95,8 @@ function vtysh(text: string): Promise<string> {
 const askUs = async (text: string) => shapeOf(JSON.parse(await vtysh(text)))
 
 /**
- * The question, and what MetalLB's own tests, and scripts that people show, read of the answer. `PEER` is the other end.
- * FRR leaves some fields to a question for details.
+ * Each entry is a command and the fields that MetalLB's tests and published scripts read from its output. `PEER` stands
+ * for the remote address. FRR shows some fields only for the optional detail command.
  */
 const QUESTIONS: readonly (readonly [text: string, read: readonly string[], details?: string])[] = [
   ['show bgp summary json', ['.ipv4Unicast.peers.*.state string', '.ipv4Unicast.peers.*.pfxSnt number']],
@@ -136,7 +140,7 @@ const QUESTIONS: readonly (readonly [text: string, read: readonly string[], deta
   ['show bfd peers counters json', ['[].peer string', '[].control-packet-input number', '[].session-down number']],
 ]
 for (const [text, read, details] of QUESTIONS) {
-  test(`${text}: each of our fields is one of FRR's, and those that are read are there`, async () => {
+  test(`the vtysh shim's "${text}" has only FRR's fields and all that scripts read`, async () => {
     const theirs = new Set(await askFrr(router, text.replace('PEER', us)))
     for (const field of details === undefined ? [] : await askFrr(router, details)) theirs.add(field)
     const ours = new Set(await askUs(text.replace('PEER', them)))
@@ -148,7 +152,7 @@ for (const [text, read, details] of QUESTIONS) {
   })
 }
 
-test('`debug bgp neighbor` reaches the sessions of a running speaker', async () => {
+test("the vtysh shim's `debug bgp neighbor` toggles message logging in a running speaker", async () => {
   assert.match(await vtysh(`debug bgp neighbor ${them}`), /^messages of BGP peer router are in the log from now on/)
   assert.match(await vtysh(`no debug bgp neighbor ${them}`), /^messages of BGP peer router are no longer in the log/)
 })

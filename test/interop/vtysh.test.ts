@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('vtysh-cases.ts, in a sandbox', async () => {
+test('the JSON output of the vtysh shim matches that of FRR', async () => {
   await runScript([join(import.meta.dirname, 'vtysh-cases.ts')])
 })

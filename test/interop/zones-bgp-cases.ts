@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The BGP example of the guide to zones: to which nodes the router of each zone forwards, while speakers end and return.
- * Run by zones-bgp.test.ts.
+ * Tests the BGP example of the zones guide: which nodes each zone's router forwards to as speakers stop and return.
+ * zones-bgp.test.ts runs this file.
  */
 import assert from 'node:assert/strict'
 import { cpSync } from 'node:fs'
@@ -23,7 +23,7 @@ const [NODES_A, NODES_B] = [ZONES['router-a'], ZONES['router-b']]
 const scene = await BgpScene.build([...NODES_A, ...NODES_B, ...NAMES])
 cpSync(join(ROOT, 'examples/zones-bgp'), scene.manifests(), { recursive: true })
 
-/** It has a session with the nodes of its zone, and one with the other router. */
+/** Starts a zone's router, which peers with the nodes of its zone and with the other router. */
 async function startRouter(name: RouterName): Promise<Router> {
   const localAddress = ROUTERS[name]
   await scene.host(name).run(['ip', 'address', 'add', `${localAddress}/24`, 'dev', 'eth0'])
@@ -37,13 +37,13 @@ async function startRouter(name: RouterName): Promise<Router> {
   return router
 }
 
-/** The nodes to which the kernel of a router forwards. */
+/** Returns the nodes to which a router's kernel forwards the Service address. */
 async function nodesAt(name: RouterName): Promise<readonly string[]> {
   const route = await scene.host(name).run(['ip', 'route', 'show', PREFIX])
   return [...NODES_A, ...NODES_B].filter((node) => route.includes(`via ${scene.ipv4(node)} `))
 }
 
-/** Waits until both routers forward to these nodes alone, and the router of their zone to all of them. */
+/** Waits until both routers forward only to these nodes, and the given router forwards to all of them. */
 async function servedBy(router: RouterName, nodes: readonly string[]): Promise<void> {
   let seen: readonly (readonly string[])[] = []
   const isSo = async () => {
@@ -54,7 +54,7 @@ async function servedBy(router: RouterName, nodes: readonly string[]): Promise<v
   await eventually(isSo, () => `the routers forward to ${JSON.stringify(seen)}, and not to ${nodes.join(', ')}`)
 }
 
-test('routers of both zones use the nodes of the home zone while one announces, then the others, and return', async () => {
+test("both routers prefer the home zone's nodes, fail over to the other zone, and fail back", async () => {
   const controller = [join(ROOT, 'bin/metallb'), 'controller', '--manifests', scene.manifests(), '--run-dir', '/run']
   scene.start('router-a', 'controller', controller)
   const all = [...NODES_A, ...NODES_B]

@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from '../lab/failover-sandbox.ts'
 
-test('zones-bgp-cases.ts, in a sandbox', async () => {
+test('the BGP zones example fails over between zones with real FRR routers', async () => {
   await runScript([join(import.meta.dirname, 'zones-bgp-cases.ts')])
 })

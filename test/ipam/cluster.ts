@@ -10,15 +10,18 @@ import type { Pool } from '../../src/model/pool.ts'
 import type { Reservation } from '../../src/model/reservation.ts'
 import type { Service } from '../../src/model/service.ts'
 
-/** A controller without writes, delays and faults: each Service's status follows its verdict, and freed room wakes. */
+/**
+ * Drives an allocator like a controller without API writes, delays or failures. Each Service's status follows its
+ * result immediately, and freed capacity wakes pending Services.
+ */
 export class Cluster {
   readonly verdicts = new Map<string, Verdict>()
-  /** The events of all Services, in their order. */
+  /** Events of all Services, in the order in which they were emitted. */
   readonly events: ServiceEvent[] = []
   readonly #applicants = new Map<string, Applicant>()
   readonly #allocator = new Allocator(this.#applicants)
 
-  /** `services` are there when it starts, with the status that each has. */
+  /** Creates a fixture in which `services` already exist at startup with their given status. */
   constructor(pools: readonly Pool[], services: Iterable<Service> = []) {
     for (const service of services) this.#applicants.set(service.key, { service, readable: true, said: null })
     this.configure(pools)
@@ -32,7 +35,7 @@ export class Cluster {
     return new Map(Array.from(this.#applicants, ([key, { service }]) => [key, service]))
   }
 
-  /** Applies Services, which converge in one turn; each keeps the status that it has. */
+  /** Applies Services and converges them in one pass. An existing Service keeps its current status. */
   apply(...services: readonly Service[]): void {
     for (const service of services) {
       const before = this.#applicants.get(service.key)?.service
@@ -44,7 +47,7 @@ export class Cluster {
     this.#settle()
   }
 
-  /** A Service appears with the status that it has, as to a new leader. */
+  /** Adds a Service with its given status, as a new leader would find it. */
   find(service: Service): void {
     this.#applicants.set(service.key, { service, readable: true, said: null })
     this.#allocator.changed(service.key)
@@ -58,7 +61,7 @@ export class Cluster {
     this.#settle()
   }
 
-  /** Creates or changes a reservation; a name deletes it. */
+  /** Creates or updates a reservation, or deletes it if given its name. */
   reserve(one: Reservation | string): void {
     if (typeof one === 'string') this.#allocator.reservations.set(one, null)
     else this.#allocator.reservations.set(one.name, one)
@@ -69,25 +72,25 @@ export class Cluster {
     return this.#allocator.reservations.stateOf(name)
   }
 
-  /** Sets the addresses that something else than a Service has. */
+  /** Sets the addresses that are in use by hosts other than Services. */
   avoid(taken: TakenAddresses): void {
     this.#allocator.avoid(taken)
     this.#settle()
   }
 
-  /** Sets the time. */
+  /** Sets the clock to `nowMs` and reconciles. */
   advance(nowMs: number): void {
     this.#allocator.notes.advance(nowMs)
     this.#settle()
   }
 
-  /** Another program has written into the status of this Service. */
+  /** Applies a Service whose status was written by another controller. */
   foreign(service: Service): void {
     this.#allocator.foreign(service)
     this.#settle()
   }
 
-  /** All Services converge, also where the pools are the same. */
+  /** Sets the pools and converges all Services, even if the pools are unchanged. */
   configure(pools: readonly Pool[]): void {
     this.#allocator.configure({ pools, heldPools: [] }, '')
     for (const key of this.#applicants.keys()) this.#allocator.touch(key)
@@ -97,7 +100,7 @@ export class Cluster {
   #settle(): void {
     let steps = 0
     for (const decision of this.#allocator.work()) {
-      assert.ok(steps++ < 100 * (this.#applicants.size + 1), 'waking comes to an end')
+      assert.ok(steps++ < 100 * (this.#applicants.size + 1), 'the reconcile loop must terminate')
       if (decision) this.verdicts.set(decision.service.key, decision.verdict)
       this.events.push(...(decision?.news ?? []))
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A real controller and a speaker's Service cache on an in-memory API server, in simulated time. */
+/** Runs a real controller and a speaker's Service cache against an in-memory API server, in simulated time. */
 
 import { createLog } from '../../src/lib/log.ts'
 import { type KubeObject, keyOf, RESERVATION } from '../../src/lib/object.ts'
@@ -17,7 +17,10 @@ export const HOUR_MS = 3_600_000
 export const GATEWAY = { loadBalancerClass: 'example.com/gateway' } as const
 const NAMESPACE = 'metallb-system'
 
-/** The pool has `size` addresses from 192.0.2.1 on, retains them for 24 hours, and lists the class of GATEWAY. */
+/**
+ * Controller test fixture with one pool that has `size` addresses starting at 192.0.2.1, retains them for 24 hours, and
+ * announces the class of `GATEWAY`.
+ */
 export class ControllerFixture {
   readonly api = new MemoryObjects({ versioned: true })
   readonly clock = new SimClock()
@@ -31,7 +34,7 @@ export class ControllerFixture {
     this.#catalog.setPools(new PoolIndex([parsedPool('p', range, { announceClasses })]))
   }
 
-  /** Starts a controller in place of the previous one. */
+  /** Starts a new controller, stopping the previous one first. */
   async start(): Promise<void> {
     await this.stop()
     const [client, log] = [this.api.open(), createLog('info', (line) => this.logLines.push(line))]
@@ -40,7 +43,7 @@ export class ControllerFixture {
     await this.#controller.start()
   }
 
-  /** Lets the speaker's cache follow the API server. */
+  /** Starts syncing the speaker's Service cache from the API server. */
   startSpeaker(): Promise<void> {
     return this.api.open().start({
       onEvents: (events) => {
@@ -59,7 +62,10 @@ export class ControllerFixture {
     await this.#controller?.settled()
   }
 
-  /** Applies a Service (`namespace/name`). With `address`, another program writes that into its status. */
+  /**
+   * Applies a Service (`namespace/name`). If `address` is set, it is written into the status as if by another
+   * controller.
+   */
   apply(key: string, { spec = {}, annotations = {}, address }: ServiceFields = {}): Promise<void> {
     const [namespace = '', name = ''] = key.split('/')
     this.api.apply({
@@ -95,7 +101,7 @@ export class ControllerFixture {
     await this.settle()
   }
 
-  /** The status of an AddressReservation. */
+  /** Returns the status of an AddressReservation. */
   readStatus(name: string): Fields {
     return fieldsOf(this.api.objects.get(keyOf(RESERVATION, NAMESPACE, name))?.['status'])
   }
@@ -104,13 +110,13 @@ export class ControllerFixture {
     return this.api.objects.get(`Service/${key}`)
   }
 
-  /** The addresses in the status of a Service, separated by commas. */
+  /** Returns the addresses in a Service's status, separated by commas. */
   readAddress(key: string): string {
     const service = this.findService(key)
     return service ? holdingOf(service).ips.join() : ''
   }
 
-  /** Whether a speaker would announce an address for the Service. Call `startSpeaker` first. */
+  /** Returns whether a speaker would announce an address for the Service. Call `startSpeaker` first. */
   isAnnounced(key: string): boolean {
     return (this.#catalog.get(key)?.service.ingress.length ?? 0) > 0
   }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Pools and Services in one line each, for tests and benches of allocation. */
+/** Builders of parsed pools, Services and reservations for allocation tests and benchmarks. */
 import assert from 'node:assert/strict'
 import type { Verdict } from '../../src/ipam/converge.ts'
 import { ALLOCATED_FROM_POOL } from '../../src/ipam/converge.ts'
@@ -10,7 +10,7 @@ import type { Reservation } from '../../src/model/reservation.ts'
 import type { Selector } from '../../src/model/selector.ts'
 import type { Service } from '../../src/model/service.ts'
 
-/** A pool of blocks like `192.0.2.0/28` or `192.0.2.1-192.0.2.9`, separated by blanks. */
+/** Builds a parsed pool from space-separated entries such as `192.0.2.0/28` or `192.0.2.1-192.0.2.9`. */
 export function pool(name: string, addresses: string, fields: Partial<Pool> = {}): Pool {
   const blocks = addresses === '' ? [] : addresses.split(' ').map(block)
   const usual = { autoAssign: true, avoidBuggyIps: false, allowExternalIps: false, announceClasses: [] }
@@ -33,7 +33,7 @@ function rangeBetween(text: string): Range {
   return { family: first.family, first: first.bits, last: last.bits }
 }
 
-/** serviceAllocation of a pool. */
+/** Returns the pool fields for a serviceAllocation with this priority, these namespaces and these selectors. */
 export function pinned({ priority = 0, namespaces = [], selectors = [] }: PinnedTo): { allocation: Allocation } {
   return { allocation: { priority, namespaces: new Set(namespaces), serviceSelectors: selectors } }
 }
@@ -44,7 +44,9 @@ export function label(key: string, ...values: string[]): Selector {
   return { requirements: [{ key, operator: 'In', values }] }
 }
 
-/** A LoadBalancer Service `name` or `namespace/name` with one IPv4 cluster IP and port TCP/80. */
+/**
+ * Builds a parsed LoadBalancer Service with one IPv4 cluster IP and port TCP/80. `key` is `name` or `namespace/name`.
+ */
 export function service(key: string, fields: Partial<Service> = {}): Service {
   const [name = '', namespace = 'default'] = key.split('/').toReversed()
   return {
@@ -72,7 +74,7 @@ export function service(key: string, fields: Partial<Service> = {}): Service {
   }
 }
 
-/** A reservation of these addresses, which are separated by blanks. */
+/** Builds a parsed AddressReservation for these space-separated addresses. */
 export function reservation(name: string, addresses: string, fields: Partial<Reservation> = {}): Reservation {
   const usual = { createdMs: 0, pool: '', namespaces: [], service: '', takeFrom: '', flaw: null }
   const history = { movedFrom: '', movedTo: '', boundServices: [] }
@@ -102,7 +104,7 @@ export function ports(...texts: string[]): { ports: Service['ports'] } {
   }
 }
 
-/** The Service as it stands once the verdict has been written. */
+/** Returns the Service as it is after the allocation has been written to its status and pool annotation. */
 export function written(before: Service, { lease }: Pick<Verdict, 'lease'>): Service {
   const { [ALLOCATED_FROM_POOL]: _, ...annotations } = before.annotations
   return {

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Random histories of kept, reserved and moved addresses. Leaders die with some of their writes undone, and at times none leads.
- * A greedy neighbour takes what it can get, asks for the addresses of others, and binds their reservations.
- * Services have IPv4, IPv6 or both, and some share addresses, so some moves have to be refused.
+ * Runs random histories of retained, reserved and moved addresses. Leaders crash with some writes outstanding, and at
+ * times there is no leader. A greedy tenant takes every address that it can get, requests the addresses of other
+ * Services, and binds their reservations. Services are IPv4, IPv6 or dual-stack, and some share addresses, so some
+ * moves must be rejected.
  */
 import assert from 'node:assert/strict'
 import { Allocator, type Applicant } from '../../src/ipam/allocator.ts'
@@ -19,17 +20,20 @@ const FAMILIES = [{}, {}, ipv6, dual, dual, requireDual] as const
 type Leader = Readonly<{
   allocator: Allocator<Applicant>
   applicants: Map<string, Applicant>
-  /** What is not written yet, by object. */
+  /** Pending API writes, by object. */
   writes: Map<string, () => void>
 }>
 
-/** How often the histories have met what they are about. */
+/** Counts of how often the random histories exercised each case of interest. */
 export type Tally = Record<
   'returned' | 'returnedShared' | 'returnedBoth' | 'moved' | 'movedBoth' | 'moveRefused' | 'diedInMove' | 'refused',
   number
 >
 
-/** Plays the histories with the seeds 1 to `runs`. Throws if an address goes elsewhere. */
+/**
+ * Runs the random retention histories with seeds 1 to `runs`, and returns their coverage. Throws if a retained or
+ * reserved address goes to the wrong Service.
+ */
 export function playStaying(runs: number): Tally {
   const returns = { returned: 0, returnedShared: 0, returnedBoth: 0 }
   const tally = { ...returns, moved: 0, movedBoth: 0, moveRefused: 0, diedInMove: 0, refused: 0 }
@@ -41,24 +45,27 @@ const sharingKeyOf = ({ annotations }: Service) => annotations['metallb.io/allow
 const familyOf = (address: string) => (address.includes(':') ? 'ipv6' : 'ipv4')
 const overlap = (some: readonly string[], others: readonly string[]) => some.some((one) => others.includes(one))
 
-/** Each Service here has one port. */
+/** Returns whether two Services may share an address. Every Service in these histories has exactly one port. */
 function mayShare(one: Service, other: Service): boolean {
   const key = sharingKeyOf(one)
   return key !== undefined && key === sharingKeyOf(other) && one.ports[0]?.port !== other.ports[0]?.port
 }
 
 class History {
-  /** What the API server has. */
+  /** State of the simulated API server. */
   readonly #services = new Map<string, Service>()
   readonly #notes = new Map<string, AddressNote>()
   readonly #reservations = new Map<string, Reservation>()
-  /** What users may count on, by Service: this model knows nothing of the code. */
+  /** Retentions that users may rely on, by Service. This reference model is independent of the implementation. */
   readonly #kept = new Map<string, Readonly<{ addresses: readonly string[]; untilMs: number }>>()
-  /** A Service that is created again has the same families, sharing key and port. */
+  /** Manifest of each Service, so that a recreated Service has the same IP families, sharing key and port. */
   readonly #manifests = new Map<string, Service>()
   readonly #story: string[] = []
   readonly #tally: Tally
-  /** Every fourth pool is too small for all. A full pool gives up kept addresses, but never reserved ones. */
+  /**
+   * Pool size per IP family. In every fourth history the pool is too small for all Services; an exhausted pool
+   * reassigns retained addresses, but never reserved ones.
+   */
   readonly #size: number
   #state: number
   #leader: Leader | null = null
@@ -97,14 +104,17 @@ class History {
     const isFull = (family: string) => new Set(used.flat().filter((one) => familyOf(one) === family)).size >= this.#size
     for (const { key, annotations, clusterFamilies } of services) {
       const held = this.#addressesOf(key)
-      this.#expect(this.#rivalsOf(key, held).length === 0, `an address of ${key} is held twice`)
+      this.#expect(this.#rivalsOf(key, held).length === 0, `an address of ${key} is assigned twice`)
       const isChoosy = BINDS in annotations || 'metallb.io/loadBalancerIPs' in annotations
-      this.#expect(held.length > 0 || isChoosy || clusterFamilies.some(isFull), `${key} waits beside a free address`)
+      this.#expect(
+        held.length > 0 || isChoosy || clusterFamilies.some(isFull),
+        `${key} is pending although an address is free`,
+      )
     }
-    for (const one of reservations) this.#expect(this.#hasEnded(one), `the move to ${one.service} has not ended`)
+    for (const one of reservations) this.#expect(this.#hasEnded(one), `the move to ${one.service} has not completed`)
   }
 
-  /** The other Services that have one of these addresses, and do not share it with the Service `key`. */
+  /** Returns the other Services that have one of these addresses and may not share it with the Service `key`. */
   #rivalsOf(key: string, addresses: readonly string[]): readonly string[] {
     const holders = [...this.#services.keys()].filter(
       (one) => one !== key && overlap(this.#addressesOf(one), addresses),
@@ -136,7 +146,7 @@ class History {
     if (!this.#leader && this.#roll(2) === 0) this.#lead()
   }
 
-  /** As `kubectl metallb move` does it, when the cluster is at rest. */
+  /** Moves addresses between two Services as `kubectl metallb move` does, if the cluster is idle. */
   #move(from: string, to: string): void {
     const held = this.#addressesOf(from)
     const had = held.length > 0 ? held : (this.#notes.get(from)?.addresses ?? [])
@@ -151,7 +161,7 @@ class History {
     const before = known ?? reservation(first, '', { namespaces: ['shop'], createdMs: this.#nowMs })
     const move = { ...before, addresses, service: to, takeFrom: from }
     if (this.#mustRefuse(move)) return this.#refuse(move, known)
-    // From now on the reservation says who gets these addresses.
+    // From now on, the reservation decides which Service gets these addresses.
     for (const [key, kept] of this.#kept) if (overlap(kept.addresses, addresses)) this.#kept.delete(key)
     this.#reserve(move)
     this.#decide()
@@ -179,7 +189,10 @@ class History {
     )
   }
 
-  /** Nothing moves, also under the next leader, until the plugin puts back the reservation as it was `before`. */
+  /**
+   * Checks that a rejected move changes nothing, even under the next leader, until the plugin restores the reservation
+   * to `before`.
+   */
   #refuse(move: Reservation, before: Reservation | undefined): void {
     const held = new Map(this.#services.keys().map((key) => [key, this.#addressesOf(key)]))
     this.#reserve(move)
@@ -203,7 +216,7 @@ class History {
     this.#write(1)
     for (const [key, had] of held) {
       const lost = had.filter((one) => !this.#addressesOf(key).includes(one))
-      this.#expect(lost.length === 0, `${key} has lost ${lost.join()} by a refused move`)
+      this.#expect(lost.length === 0, `${key} lost ${lost.join()} because of a rejected move`)
     }
     this.#tally.moveRefused++
   }
@@ -245,7 +258,7 @@ class History {
     )
   }
 
-  /** A note that was never written dies with its leader. */
+  /** Crashes the leader. Retention records that it has not written yet are lost. */
   #die(): void {
     this.#story.push(`die before ${[...(this.#leader?.writes.keys() ?? [])].join()}`)
     for (const [key, { addresses }] of this.#kept)
@@ -253,7 +266,10 @@ class History {
     this.#leader = null
   }
 
-  /** The stored note must be the latest of its address, and must not be that of an earlier deletion. */
+  /**
+   * Returns whether the stored retention record is the latest one for these addresses, and not left over from an
+   * earlier deletion.
+   */
   #isNoted(key: string, addresses: readonly string[]): boolean {
     const note = this.#notes.get(key)
     return note?.state === 'InUse' && note.addresses.join() === addresses.toSorted().join()
@@ -313,7 +329,7 @@ class History {
     allocator.reservations.changed.clear()
   }
 
-  /** The leader has decided that the Service `has` these addresses. It did not have the `gained` ones before. */
+  /** Checks the leader's decision that the Service `has` these addresses, of which `gained` are new. */
   #judge(key: string, has: readonly string[], gained: readonly string[]): void {
     this.#story.push(`${key} gets ${has.join()}`)
     const sharesWith = (other: string) => mayShare(this.#manifestOf(key), this.#manifestOf(other))
@@ -327,7 +343,7 @@ class History {
       if (untilMs <= this.#nowMs) continue
       const isRight =
         owner === key ? addresses.every((one) => has.includes(one)) : !overlap(gained, addresses) || sharesWith(owner)
-      this.#expect(isRight, `${addresses.join()} is kept for ${owner}`)
+      this.#expect(isRight, `${addresses.join()} is retained for ${owner}`)
       if (owner !== key) continue
       this.#tally.returned++
       if (addresses.length > 1) this.#tally.returnedBoth++
@@ -336,7 +352,7 @@ class History {
     this.#kept.delete(key)
   }
 
-  /** Carries out each write with a chance of one in `odds`. */
+  /** Executes each pending write with a probability of one in `odds`. */
   #write(odds: number): void {
     for (const [object, write] of this.#leader?.writes ?? []) {
       if (this.#roll(odds) !== 0) continue
@@ -358,7 +374,7 @@ class History {
   }
 
   #pick<T>(choices: readonly T[]): T {
-    return choices[this.#roll(choices.length)] ?? assert.fail('there is a choice')
+    return choices[this.#roll(choices.length)] ?? assert.fail('the list of choices must not be empty')
   }
 
   #roll(sides: number): number {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Floods of the ring's port with forged addresses: connections that are never finished, and datagrams. Run by attacks.long.test.ts. */
+/**
+ * Tests SYN floods and UDP floods of the memberlist port from forged source addresses. attacks.long.test.ts runs this
+ * file.
+ */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -11,30 +14,35 @@ import { sleep } from './wire-namespace.ts'
 
 const PORT = 7946
 const SECRET = 'a-secret-of-22-letters'
-/** More than the kernel keeps for a listener of ours. */
+/** More than the SYN backlog of a speaker's listener. */
 const HALF_OPEN = 1000
-/** In the name of each other speaker, a hundred times a second each: more than a stranger may send. */
+/**
+ * Datagrams forged per peer speaker, each sent 100 times a second. This exceeds the rate limit for unauthenticated
+ * sources.
+ */
 const FORGED = 10
-/** What a busy machine makes of that. */
+/** Minimum number of flood datagrams that arrive, even on a loaded machine. */
 const FLOOD = 2048
 const ATTACKED_MS = 4000
-/** As in attacks-connections-cases.ts. */
+/** As in attacks-gossip-tcp-cases.ts. */
 const HANDOVER_MS = 2000
 /** As in failover-crash-cases.ts. */
 const TAKEN_OVER_MS = 2000
 
-/** Connections in the namespace of a process that are begun and not finished (proc_net_tcp: SYN_RECV is 03). */
+/**
+ * Returns the number of half-open connections in a process's network namespace (state 03, SYN_RECV, in /proc/net/tcp).
+ */
 function begun(pid: number): number {
   return readFileSync(`/proc/${pid}/net/tcp`, 'utf8').match(/^ *\d+: \S+ \S+ 03 /gm)?.length ?? 0
 }
 
-/** Datagrams that processes in the namespace of one have taken in. */
+/** Returns the number of UDP datagrams delivered in a process's network namespace. */
 function datagramsTo(pid: number): number {
   const [, values = ''] = readFileSync(`/proc/${pid}/net/snmp`, 'utf8').match(/^Udp: (\d+.*)$/m) ?? []
   return Number(values.split(' ')[0])
 }
 
-test(`${HALF_OPEN} half-open connections to every speaker: one that starts joins all the same`, async (context) => {
+test(`a speaker joins despite ${HALF_OPEN} half-open connections to every speaker`, async (context) => {
   const scene = await buildScene()
   const plan = { secret: secretDirectory(SECRET) }
   await Promise.all(['node-1', 'node-2'].map((node) => scene.start(node, plan)))
@@ -54,7 +62,7 @@ test(`${HALF_OPEN} half-open connections to every speaker: one that starts joins
   await assertSoleOwner(prober, readyMs, HANDOVER_MS)
 })
 
-test('datagrams flood a speaker in the names of the others: all keep their addresses, and it takes over from one that dies', async (context) => {
+test('a UDP flood with forged peer addresses moves no address and does not delay failover', async (context) => {
   const scene = await buildScene()
   await scene.startAll({ secret: secretDirectory(SECRET) })
   const prober = await probe(scene, scene.addressesOf(['node-1', 'node-2'], 2))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A host on the speakers' switch that sends in their names: what it has heard them say to each other by UDP, or anything. It
- * also begins connections for hosts that do not exist.
+ * Attacker on the speakers' switch that forges source addresses. It replays captured or arbitrary UDP datagrams, and
+ * sends SYNs from hosts that do not exist.
  */
 import { afterEach } from 'node:test'
 import type { FailoverScene } from '../../lab/failover-scene.ts'
@@ -11,7 +11,7 @@ import { parseMac } from '../../src/lib/bytes.ts'
 import type { SocketAddress } from '../../src/lib/sockets.ts'
 import { Tap } from './wire-namespace.ts'
 
-/** Without options. */
+/** Header sizes without options. */
 const IP_BYTES = 20
 const UDP_BYTES = 8
 const TCP_BYTES = 20
@@ -20,11 +20,11 @@ const TCP = 6
 const UDP = 17
 const EVERY_MS = 10
 const HALF_OPEN_AGAIN_MS = 500
-/** Hosts of the speakers' network that do not exist. */
+/** Range of host numbers in the speakers' subnet that are not in use. */
 const FIRST_FREE = 150
 const FREE = 50
 
-/** What one host said to a port of another; addresses as text. */
+/** Payload of a UDP datagram with its source and destination IPv4 addresses. */
 export type Heard = Readonly<{ from: string; to: string; payload: Buffer }>
 
 const cleanUps: (() => unknown)[] = []
@@ -32,7 +32,9 @@ afterEach(async () => {
   for (const cleanUp of cleanUps.splice(0).toReversed()) await cleanUp()
 })
 
-/** A station on an interface of a host, or of the switch without one: `eth0` of a host, the port `node-1` of the switch. */
+/**
+ * Opens a tap on a host's interface, such as `eth0`. Without a host, it opens one on a switch port, such as `node-1`.
+ */
 export async function listen(name: string, host?: string): Promise<Tap> {
   const tap = new Tap(name, host === undefined ? [] : ['ip', 'netns', 'exec', host])
   cleanUps.push(() => tap.close())
@@ -40,7 +42,7 @@ export async function listen(name: string, host?: string): Promise<Tap> {
   return tap
 }
 
-/** The payloads among frames that went to a UDP port, each once. */
+/** Returns the distinct UDP datagrams among the frames that were sent to the port. */
 export function heardOn(port: number, frames: readonly Uint8Array[]): Heard[] {
   const heard = new Map<string, Heard>()
   for (const frame of frames.map((bytes) => Buffer.from(bytes))) {
@@ -55,7 +57,7 @@ export function heardOn(port: number, frames: readonly Uint8Array[]): Heard[] {
   return [...heard.values()]
 }
 
-/** Sends all of these from a station, each a hundred times a second, until the test ends. */
+/** Sends each datagram from the tap 100 times a second until the test ends. */
 export function replay(tap: Tap, scene: FailoverScene, packets: readonly Heard[], port: number): void {
   const plans = scene.nodes.map((node) => scene.host(node).plan)
   const frames = packets.flatMap((packet) => {
@@ -65,7 +67,7 @@ export function replay(tap: Tap, scene: FailoverScene, packets: readonly Heard[]
   keepSending(tap, frames, EVERY_MS)
 }
 
-/** Sends the first packet of so many connections to each speaker, again and again; no other one follows. */
+/** Repeatedly sends `count` SYNs to each speaker and never completes a handshake. */
 export function halfOpen(tap: Tap, scene: FailoverScene, { port, count }: { port: number; count: number }): void {
   const frames = scene.nodes.flatMap((node) => {
     const { plan } = scene.host(node)
@@ -84,7 +86,7 @@ function keepSending(tap: Tap, frames: readonly Buffer[], everyMs: number): void
   cleanUps.push(() => clearInterval(timer))
 }
 
-/** Says to all that an address is at this station now, as whoever is given the address of a former node does. */
+/** Sends a gratuitous ARP for the address, as a host does that inherits the address of a former node. */
 export function claim(tap: Tap, address: string, { mac }: Pick<HostPlan, 'mac'>): void {
   const number = Buffer.from(address.split('.').map(Number)).readUInt32BE()
   tap.send(encode(gratuitous('request', number, mac)))
@@ -94,12 +96,12 @@ function datagram({ from, payload }: Heard, to: HostPlan, port: number): Buffer 
   const udp = Buffer.alloc(UDP_BYTES + payload.length)
   udp.writeUInt16BE(port)
   udp.writeUInt16BE(port, 2)
-  udp.writeUInt16BE(udp.length, 4) // its checksum may be 0 in IPv4: none
+  udp.writeUInt16BE(udp.length, 4) // The checksum stays 0, which means "none" in IPv4.
   udp.set(payload, UDP_BYTES)
   return frameOf(from, to, { protocol: UDP, payload: udp })
 }
 
-/** RFC 9293 §3.1. */
+/** Builds a frame with a TCP SYN (RFC 9293 §3.1). */
 function syn(from: SocketAddress, to: HostPlan, port: number): Buffer {
   const tcp = Buffer.alloc(TCP_BYTES)
   tcp.writeUInt16BE(from.port)
@@ -122,7 +124,7 @@ function frameOf(from: string, to: HostPlan, { protocol, payload }: { protocol: 
   return frame
 }
 
-/** RFC 1071. */
+/** Computes the Internet checksum (RFC 1071). */
 function checksum(bytes: Buffer): number {
   let sum = 0
   for (let at = 0; at < bytes.length; at += 2) sum += bytes.readUInt16BE(at)

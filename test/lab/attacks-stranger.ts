@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A host on the nodes' network that does not have the ring's key: `node attacks-stranger.ts idle|frames COUNT PORT ADDRESS…`
- * keeps so many connections to each address, until it is killed. Those that are closed are opened again at once. With
- * `idle` they say nothing; with `frames` each brings what claims to be 19.9 MiB of an encrypted message.
+ * Attacker on the nodes' network that lacks the gossip key. Its arguments are `idle|frames COUNT PORT ADDRESS…`.
+ *
+ * It keeps COUNT connections open to each address until it is killed, and reopens closed ones immediately. In `idle`
+ * mode it sends nothing. In `frames` mode each connection sends what claims to be an encrypted message of 19.9 MiB.
  */
 import { connect, type Socket } from 'node:net'
 
@@ -13,11 +14,11 @@ const [what = '', count = '', port = '', ...addresses] = process.argv.slice(2)
 const frame = Buffer.alloc(5 + FRAME_BYTES, 0x55)
 frame[0] = ENCRYPTED
 frame.writeUInt32BE(FRAME_BYTES, 1)
-frame[5] = 1 // the version of the encryption
+frame[5] = 1 // Encryption version.
 
 function open(host: string): Socket {
   const socket = connect({ host, port: Number(port) })
-  socket.on('error', () => {}) // closed by the other side: 'close' follows
+  socket.on('error', () => {}) // The peer closed the connection. A 'close' event follows.
   socket.on('close', () => setImmediate(open, host))
   socket.resume()
   if (what === 'frames') socket.write(frame)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Packets of the watch between speakers, recorded and sent again in their names by a host that has no key: every address
- * keeps its owner, and a node that dies is replaced. Run by attacks.long.test.ts;
- * test/scenarios/failover-replay.test.ts has more of the kind, in simulated time.
+ * Tests replay attacks on the BFD mesh by a host without the key: every address keeps its owner, and a dead node is
+ * still replaced. attacks.long.test.ts runs this file. test/scenarios/failover-replay.test.ts has more such cases in
+ * simulated time.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -18,7 +18,7 @@ const ATTACKED_MS = 6000
 /** As in failover-crash-cases.ts. */
 const TAKEN_OVER_MS = 2000
 
-/** Three speakers with a key, each the owner of some of the addresses that a client asks for. */
+/** Starts three speakers with a shared key, and a client that probes two addresses of each of the given owners. */
 async function startKeyed(owners: readonly string[]): Promise<{ scene: FailoverScene; prober: Prober }> {
   const scene = await buildScene()
   await scene.startAll({ secret: secretDirectory('a-secret-of-22-letters') })
@@ -29,14 +29,14 @@ async function startKeyed(owners: readonly string[]): Promise<{ scene: FailoverS
   return { scene, prober }
 }
 
-/** Who answered for each address since then, one line each. */
+/** Returns one line per address with the hosts that have replied for it since `fromMs`. */
 async function claimants(prober: Prober, fromMs: number): Promise<string[]> {
   await prober.caughtUp()
   const span = { fromMs, toMs: monotonicMs() }
   return prober.ips.map((ip) => `${ip} ${[...prober.record.claimants(ip, span)].toSorted().join()}`)
 }
 
-/** What each has said to each other one, first and last: how they met, and what they say in peace. */
+/** Returns the first five and the last packet of each direction: the session handshake and the steady state. */
 function firstAndLast(heard: readonly Heard[]): Heard[] {
   const ways = Map.groupBy(heard, ({ from, to }) => `${from} ${to}`)
   return [...ways.values()].flatMap((packets) => [...new Set([...packets.slice(0, 5), ...packets.slice(-1)])])
@@ -49,7 +49,7 @@ function inAllNames(heard: readonly Heard[], scene: FailoverScene): Heard[] {
   )
 }
 
-test('who is given the address of a dead node sends what it gets there to all others, in all names', async () => {
+test("BFD packets that a dead node's address receives move no address when replayed between all speakers", async () => {
   const { scene, prober } = await startKeyed(['node-1', 'node-2'])
   const { address } = scene.host('node-3').plan
   scene.speaker('node-3').signal('SIGKILL')
@@ -60,7 +60,7 @@ test('who is given the address of a dead node sends what it gets there to all ot
   claim(tap, address, attacker.plan)
   await sleep(2500)
   const heard = heardOn(PORT, tap.take())
-  assert.equal(new Set(heard.map(({ from }) => from)).size, 2, 'both others look for the dead one')
+  assert.equal(new Set(heard.map(({ from }) => from)).size, 2, 'both surviving speakers send to the dead node')
   const fromMs = monotonicMs()
   const before = await claimants(prober, fromMs - 500)
   replay(tap, scene, inAllNames(heard, scene), PORT)
@@ -68,7 +68,7 @@ test('who is given the address of a dead node sends what it gets there to all ot
   assert.deepEqual(await claimants(prober, fromMs), before)
 })
 
-test('what speakers said to each other when they met, and say now, is sent again', async () => {
+test('replaying the BFD handshake and steady-state packets moves no address', async () => {
   const scene = await buildScene()
   const ports = await Promise.all(scene.nodes.map((node) => listen(node)))
   await scene.startAll({ secret: secretDirectory('a-secret-of-22-letters') })
@@ -87,7 +87,7 @@ test('what speakers said to each other when they met, and say now, is sent again
   assert.deepEqual(await claimants(prober, fromMs), before)
 })
 
-test('a node dies, and its last packets are sent again: it is replaced as fast as ever', async () => {
+test("replaying a dead node's last BFD packets does not delay failover", async () => {
   const { scene, prober } = await startKeyed(['node-1'])
   const owner = scene.macOf('node-1')
   await prober.settled(owner)
@@ -95,7 +95,7 @@ test('a node dies, and its last packets are sent again: it is replaced as fast a
   const tap = await listen('eth0', 'visitor')
   await sleep(500)
   const heard = firstAndLast(heardOn(PORT, port.take()))
-  assert.ok(heard.length >= 2, 'one at least to each of the others')
+  assert.ok(heard.length >= 2, 'at least one packet to each other speaker was captured')
   replay(tap, scene, heard, PORT)
   const crashedMs = monotonicMs()
   scene.speaker('node-1').signal('SIGKILL')

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Nodes that have more than one plain link, or are out of service, with real packets. Run by beside.test.ts. */
+/**
+ * Tests layer 2 with real packets on nodes that have more than one plain interface or are out of service.
+ * multi-interface.test.ts runs this file.
+ */
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -13,14 +16,17 @@ import { buildScene, longestSilenceMs, probe } from './failover-start.ts'
 const NODES = ['node-1', 'node-2'] as const
 const [FIRST, SECOND] = NODES
 const VRRP = { four: '192.168.1.90/24', six: '2001:db8::90/64' }
-/** As after the death of a node. */
+/** Same limit as for a node failure. */
 const TAKE_OVER_MS = 500
 const QUIET_MS = 100
 
 const configure = (scene: FailoverScene, host: string, ...lines: readonly string[]) =>
   scene.host(host).run(['ip', '-batch', '-'], lines.join('\n'))
 
-/** A master has the priority 255 and begins at once. A backup waits 30 s for it, however busy the machine is. */
+/**
+ * Starts keepalived. A master has priority 255 and starts immediately. A backup waits 30 s for it, which suffices on a
+ * loaded machine.
+ */
 async function startKeepalived(scene: FailoverScene, host: string, state: 'MASTER' | 'BACKUP'): Promise<void> {
   const instances = Object.entries(VRRP).flatMap(([name, address]) => [
     `vrrp_instance ${name} {`,
@@ -36,12 +42,12 @@ async function startKeepalived(scene: FailoverScene, host: string, state: 'MASTE
   for (const name of Object.keys(VRRP)) await program.said(`(${name}) Entering ${state} STATE`)
 }
 
-test('keepalived with use_vmac is the backup on our node: its master keeps all traffic', async () => {
+test('the speaker does not announce on the VMAC interfaces of a keepalived backup, so the VRRP master keeps its traffic', async () => {
   const [four, six] = ['198.18.0.1', '2001:db8:1::1']
   const scene = await buildScene({ nodes: [FIRST], addresses: [four, six] })
   const [node, client] = [scene.host(FIRST), scene.host('client')]
   for (const host of [FIRST, 'client', 'visitor']) {
-    // Addresses are in use at once, without the second in which duplicates are looked for.
+    // Disable duplicate address detection, so that addresses are usable immediately.
     await scene.host(host).run(['sysctl', '-w', 'net.ipv6.conf.default.accept_dad=0'])
     const own = `fe80::${scene.macOf(host).slice(-2)}/64`
     await configure(scene, host, 'address flush dev eth0 scope link', `address add ${own} dev eth0 nodad`)
@@ -51,7 +57,7 @@ test('keepalived with use_vmac is the backup on our node: its master keeps all t
   const links = await node.run(['ip', '-brief', 'link', 'show', 'up'])
   assert.match(links, /^four@.* 00:00:5e:00:01:33 .*\nsix@.* 00:00:5e:00:02:33 /m)
 
-  // ARP from the first address, and neighbour advertisements for 2001:db8:1::/64.
+  // Capture ARP from the IPv4 address and neighbor advertisements for 2001:db8:1::/64.
   const claims = `arp src host ${four} or (icmp6 and ip6[40] = 136 and ip6[52:4] = 0x10000)`
   const capture = scene.startOther('client', 'claims', [
     'tcpdump',
@@ -78,9 +84,9 @@ test('keepalived with use_vmac is the backup on our node: its master keeps all t
 const LAN_MACS = { [FIRST]: '02:00:00:00:01:01', [SECOND]: '02:00:00:00:01:02' }
 
 /**
- * The ring stays on eth0, and the client moves to a switch of its own, which the nodes reach by `lan`. On the first node
- * that is a cable. On the second it is a bridge with one member, which loses its carrier with the member as a bond does:
- * the kernels of these tests have no bonds.
+ * Moves the client to a separate switch, which the nodes reach through `lan`. The memberlist stays on eth0. On the
+ * first node, `lan` is a plain link. On the second it is a bridge with one member, which loses carrier with its member
+ * like a bond. The test kernels have no bonding driver.
  */
 async function addSecondCables(scene: FailoverScene, prefix: string): Promise<void> {
   await scene.cut(['client'])
@@ -97,9 +103,9 @@ async function addSecondCables(scene: FailoverScene, prefix: string): Promise<vo
 
 for (const [how, prefix, interfaces] of [
   ['the advertisement names', 'named', ['lan']],
-  ['is in the network of the pool', 'numbered', []],
+  ["is in the pool's subnet", 'numbered', []],
 ] as const) {
-  test(`the interface that ${how} loses its cable, or its last member: the other node answers`, async (context) => {
+  test(`the other node takes over when the interface that ${how} loses its carrier or last member`, async (context) => {
     const scene = await buildScene({ nodes: NODES, interfaces })
     await addSecondCables(scene, prefix)
     for (const [at, node] of interfaces.length === 0 ? NODES.entries() : [])
@@ -117,7 +123,7 @@ for (const [how, prefix, interfaces] of [
       await lose()
       await prober.settled(LAN_MACS[heir], QUIET_MS)
       const silentMs = longestSilenceMs(prober, fromMs)
-      context.diagnostic(`taken over after ${silentMs.toFixed(0)} ms of silence`)
+      context.diagnostic(`taken over after ${silentMs.toFixed(0)} ms without a reply`)
       assert.ok(silentMs <= TAKE_OVER_MS, `${silentMs} ms`)
       await mend()
       await prober.settled(LAN_MACS[owner], QUIET_MS)
@@ -126,7 +132,7 @@ for (const [how, prefix, interfaces] of [
   })
 }
 
-test('without a member list, the addresses of a node that is out of service are answered by another', async () => {
+test('without memberlist, another node announces the addresses of an out-of-service node', async () => {
   const scene = await buildScene({ nodes: NODES, outOfService: FIRST })
   await scene.start(SECOND, { isInRing: false })
   const prober = await probe(scene, scene.addressesOf([FIRST], 3))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Speakers of two clusters announce one address to three routers: FRR and BIRD in an AS of their own, and FRR in the AS of
- * the speakers. Run by clusters.test.ts.
+ * Tests speakers of two clusters that announce one address to three routers: FRR and BIRD over eBGP, and FRR over iBGP.
+ * multi-cluster-bgp.test.ts runs this file.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -16,7 +16,7 @@ import { BgpScene, eventually } from '../interop/bgp-scene.ts'
 
 const ADDRESS = '198.51.100.1'
 const INTERVAL_MS = 200
-/** For a router to send clients elsewhere after a cluster was lost. */
+/** Maximum time for a router to redirect traffic after a cluster fails. */
 const LOST_MS = 1000
 
 const CLUSTERS = { a: { asn: 64_510, nodes: ['a-1', 'a-2'] }, b: { asn: 64_520, nodes: ['b-1'] } } as const
@@ -32,12 +32,12 @@ type RouterRow = (typeof ROUTERS)[number]
 
 const scene = await BgpScene.build([...NODES.map(({ host }) => host), ...ROUTERS.map(({ name }) => name)])
 
-/** The AS in which a router sees the speakers of a cluster. */
+/** Returns the AS number that a cluster's speakers present to the router. */
 function asnFor(cluster: Name, { asn, isInternal }: RouterRow): number {
   return isInternal ? asn : CLUSTERS[cluster].asn
 }
 
-/** Gives the Service of a cluster the rank that its fleet controller would write. */
+/** Writes the rank annotation on a cluster's Service, as its fleet controller would. */
 function rank(cluster: Name, value: string): void {
   const annotations = { [FLEET_ADDRESS]: ADDRESS, [FLEET_RANK]: value }
   const [web, slice] = service('web', [ADDRESS])
@@ -46,7 +46,7 @@ function rank(cluster: Name, value: string): void {
   scene.write('web', [shared, slice], scene.manifests(cluster))
 }
 
-/** `more` is for all BGPPeers. */
+/** Writes a cluster's manifests. `peerOverrides` applies to all BGPPeers. */
 function configure(cluster: Name, more: object = {}): void {
   const peers = ROUTERS.map((router) => {
     const session = { myASN: asnFor(cluster, router), peerASN: router.asn, peerAddress: scene.ipv4(router.name) }
@@ -69,13 +69,16 @@ async function startRouter(row: RouterRow): Promise<Router> {
   return router
 }
 
-/** How long a router waits for a busy machine says nothing about fail-over. */
+/**
+ * Gives a router's processes real-time priority, so that scheduling delays on a loaded machine do not distort the
+ * failover time.
+ */
 async function giveRealTime(name: string): Promise<void> {
   const pids = (await run(['ip', 'netns', 'pids', name])).split('\n').filter(Boolean)
   for (const pid of pids) await run(['chrt', '--all-tasks', '--fifo', '--pid', '1', pid])
 }
 
-/** The cluster to which a line of `ip route` sends packets for the address; '' if to none. */
+/** Returns the cluster to which a line of `ip route` forwards the address, or an empty string if there is none. */
 function clusterIn(line: string): string {
   if (!line.includes(ADDRESS) || line.includes('Deleted')) return ''
   return NODES.find(({ host }) => line.includes(` ${scene.ipv4(host)} `))?.cluster ?? ''
@@ -102,7 +105,7 @@ const start = async ({ host, cluster }: (typeof NODES)[number]): Promise<Program
   await scene.speaker(host, { manifests: scene.manifests(cluster) })
 const speakers = await Promise.all(NODES.map(start))
 
-test('routers of any AS prefer the cluster with rank 0, and use the next one while it has withdrawn', async () => {
+test('eBGP and iBGP routers prefer the cluster with rank 0 and use the next one while it is withdrawn', async () => {
   await servedBy('a')
   rank('a', 'withdrawn')
   await servedBy('b')
@@ -110,7 +113,7 @@ test('routers of any AS prefer the cluster with rank 0, and use the next one whi
   await servedBy('a')
 })
 
-test('another rank is one UPDATE in the same session', async () => {
+test('a rank change sends one UPDATE without resetting the session', async () => {
   const address = scene.ipv4('b-1')
   const sessions = () => Promise.all(routers.map((router) => router.session(address)))
   const before = await sessions()
@@ -123,13 +126,13 @@ test('another rank is one UPDATE in the same session', async () => {
   await eventually(isTold, () => JSON.stringify(seen))
   for (const [index, { upSince, updates }] of (await sessions()).entries()) {
     const earlier = before[index]
-    assert.ok(earlier && upSince !== '') // it is empty while a session is down
+    assert.ok(earlier && upSince !== '') // `upSince` is empty while a session is down.
     assert.equal(upSince, earlier.upSince)
     assert.equal(updates - earlier.updates, 1, ROUTERS[index]?.name)
   }
 })
 
-test('a cluster is lost: each router forwards to the other one within a second', async (context) => {
+test('every router fails over to the other cluster within a second of losing a cluster', async (context) => {
   for (const name of NAMES) configure(name, { bfdProfile: 'quick' })
   for (const { host } of NODES) {
     for (const { name } of ROUTERS) await waitForStableBfd({ host, name, says })

@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from './failover-sandbox.ts'
 
-test('clusters-cases.ts, in a sandbox', async () => {
+test('routers choose between two clusters that announce one address by rank, and fail over', async () => {
   await runScript([join(import.meta.dirname, 'clusters-cases.ts')])
 })

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Connection forwarding against forged packets, in both IP families. Run by connections.long.test.ts. Node-2 has a second
- * interface `side` to the host `stranger`. No node has rp_filter set, so only our rules check the reverse path.
+ * Tests connection forwarding against forged packets in both IP families. conn-forwarding.long.test.ts runs this file.
+ * node-2 has a second interface, `side`, to the attacker's host. No node has rp_filter set, so only the forwarding
+ * rules check the reverse path.
  */
 import assert from 'node:assert/strict'
 import { connect } from 'node:net'
@@ -27,7 +28,7 @@ import {
   PROGRAM,
 } from './connections-scene.ts'
 
-/** Addresses that node-2 routes by `uplink`, by `side` and by the interface of its Pod, and its own ones. */
+/** Addresses that node-2 routes via `uplink`, via `side` and via its Pod's interface, and its local addresses. */
 const CLIENT = ['198.51.100.7', 'fd01::7']
 const STRANGER = ['10.8.0.9', 'fd08::9']
 const POD = ['10.244.2.2', 'fd02:2::2']
@@ -47,7 +48,7 @@ await configure('stranger', [
   'route add ::/0 via fd08::2',
 ])
 await Promise.all(writers.map((writer) => writer.restart().then(() => writer.tell())))
-// The router would answer the resets for forged sources with ICMP errors, which are forwarded too.
+// The router would reply to the resets for forged sources with ICMP errors, which are forwarded too.
 const dropReplies = ['ip', 'ip6'].map(
   (name, at) => `${name} saddr ${ADDRESSES[at]} ${name} daddr != ${CLIENT[at]} drop;`,
 )
@@ -59,7 +60,7 @@ await nft(
 const readCounter = async (host: string, table: string) =>
   Number(/packets (\d+)/.exec(await listed(host, 'table', ...table.split(' ')))?.[1])
 
-/** Gives node-2 its usual list with these changes. */
+/** Sends node-2's default forwarding list to its agent, with these changes applied. */
 const tellSecond = (changes: Partial<ConnectionSearch> | ((entry: ConnectionSearch) => Partial<ConnectionSearch>)) =>
   second.tell({
     finds: listOf(2).finds.map((entry) => ({
@@ -69,7 +70,7 @@ const tellSecond = (changes: Partial<ConnectionSearch> | ((entry: ConnectionSear
     rejects: listOf(2).rejects,
   })
 
-/** Replaces a table that counts the frames for the Service addresses, before reassembly. */
+/** Returns nftables commands that recreate a table that counts frames for the Service addresses before reassembly. */
 const buildCountingTable = (name: string, verdict: string) => `table inet ${name}
   delete table inet ${name}
   table inet ${name} {
@@ -77,13 +78,13 @@ const buildCountingTable = (name: string, verdict: string) => `table inet ${name
     chain in { type filter hook prerouting priority -500; ip daddr ${ADDRESSES[0]} goto tally; ip6 daddr ${ADDRESSES[1]} goto tally; }
   }`
 
-/** Sends the packets, and returns how many frames with them node-2 sends to node-3, which drops them. */
+/** Sends the packets and returns how many frames node-2 forwards to node-3, which drops them. */
 async function countCopies(host: string, packets: readonly Buffer[]): Promise<number> {
   await nft('node-2', buildCountingTable('arrived', 'accept'))
   await nft('node-3', buildCountingTable('copies', 'drop'))
   await sendFrom(host, packets)
   await eventually(
-    'node-2 has got all packets',
+    'node-2 has received all packets',
     async () => (await readCounter('node-2', 'inet arrived')) >= packets.length,
   )
   const copies = await readCounter('node-3', 'inet copies')
@@ -91,7 +92,7 @@ async function countCopies(host: string, packets: readonly Buffer[]): Promise<nu
   return copies
 }
 
-/** TCP segments and ICMP errors from both addresses, with each time to live. */
+/** Returns TCP segments and ICMP errors from each source with each TTL. */
 const buildProbes = (sources: readonly string[], ttls: readonly number[]) =>
   sources.flatMap((source) =>
     ttls.flatMap((ttl) => [
@@ -105,13 +106,13 @@ const ALL_TTLS = [64, 10, 9, 8, 7, 6, 5, 4, 3]
 const SEARCHED_TTLS = [64, 10, 9, 8]
 const UPLINK: AdmittedLink = { name: 'uplink', role: 'ingress' }
 
-// Resolves the neighbours, so that no packet of a test waits for that.
+// Resolve the neighbors first, so that no test packet waits for ARP or NDP.
 const warm = await openAt(1, 1)
 await moveTo(2)
 assert.equal(await broken(warm), 0)
 close(warm)
 
-test('a packet on the announced interface is forwarded only if the route to its source leads there, on every hop', async () => {
+test('connection forwarding applies a reverse path check on the announced interface at every hop', async () => {
   const genuine = buildProbes(CLIENT, SEARCHED_TTLS)
   await eventually(
     'the closed connections are quiet',
@@ -120,13 +121,13 @@ test('a packet on the announced interface is forwarded only if the route to its 
   assert.equal(await countCopies('router', buildProbes([...STRANGER, ...POD, ...NODE], ALL_TTLS)), 0)
 })
 
-test('no packet from another interface or from a Pod is forwarded, whatever its source and time to live', async () => {
+test('connection forwarding ignores packets from another interface or a Pod, whatever their source and TTL', async () => {
   for (const host of ['stranger', 'pod-2']) {
     assert.equal(await countCopies(host, buildProbes([...CLIENT, ...STRANGER, ...POD], ALL_TTLS)), 0, host)
   }
 })
 
-test('a transit interface takes only copies, and an asymmetric one any routable source', async () => {
+test('a transit interface accepts only forwarded packets, and an asymmetric interface accepts any routable source', async () => {
   await tellSecond({ links: [UPLINK, { name: 'side', role: 'transit' }] })
   assert.equal(await countCopies('stranger', buildProbes([...CLIENT, ...STRANGER], [64, 10])), 0)
   assert.equal(await countCopies('stranger', buildProbes(CLIENT, [9, 8])), 16)
@@ -147,7 +148,7 @@ const restrictPort80 = ({ ip, port }: ConnectionSearch) => ({
 const buildSegments = (sources: readonly string[], port: number, ttls: readonly number[]) =>
   sources.flatMap((source) => ttls.map((ttl) => buildSegment({ source, port, ttl })))
 
-test('only segments from the source ranges of their port are forwarded, and ICMP errors from any router', async () => {
+test("connection forwarding enforces each port's source ranges for TCP but accepts ICMP errors from any router", async () => {
   await tellSecond(restrictPort80)
   const allowed = ['198.51.100.16', '198.51.100.31', '203.0.113.9', '79.1.2.3', 'fd01:0:0:1f::1', 'fd03::9']
   const denied = ['198.51.100.15', '198.51.100.32', '203.0.113.8', '80.0.0.1', 'fd01:0:0:20::', 'fd03::8']
@@ -166,7 +167,7 @@ test('only segments from the source ranges of their port are forwarded, and ICMP
   await nft('stranger', 'flush ruleset')
 })
 
-/** The elements of all sets and maps that the agent fills, as `family name element`. */
+/** Returns the elements of all nftables sets and maps that the agent manages, each with its family and set name. */
 async function listElements(): Promise<string[]> {
   const tables = await Promise.all(['ip', 'ip6'].map((family) => listed('node-2', 'table', family, 'metallb')))
   const sets = tables.flatMap((table, at) =>
@@ -181,7 +182,7 @@ async function listElements(): Promise<string[]> {
   return sets.toSorted()
 }
 
-test('the agent restores flushed sets and maps, and removes elements that others have added', async () => {
+test('the forwarding agent restores flushed sets and maps and removes foreign elements', async () => {
   const links: AdmittedLink[] = [UPLINK, { name: 'a', role: 'transit' }, { name: 'b', role: 'asymmetric' }]
   await tellSecond((entry) => ({ ...restrictPort80(entry), links }))
   const before = await listElements()
@@ -201,7 +202,7 @@ test('the agent restores flushed sets and maps, and removes elements that others
   await second.tell()
 })
 
-test('forged segments without the sequence numbers end no moved connection', async () => {
+test('forged segments with wrong sequence numbers do not break a forwarded connection', async () => {
   const { syn, ack, rst, fin } = TCP_FLAGS
   const attacks = [[syn], [syn, rst], [syn, ack], [syn, fin | ack], [ack, syn], [syn | ack]]
   for (const [target, ttl] of [
@@ -212,7 +213,7 @@ test('forged segments without the sequence numbers end no moved connection', asy
     const sockets = await openAt(1, 4 * attacks.length)
     await moveTo(target)
     const packets = sockets.flatMap(({ localAddress = '', localPort = 0, remotePort = 0 }, at) => {
-      // Whether conntrack takes the real packets for late ones depends on the half of the sequence space.
+      // Whether conntrack treats the real packets as late depends on which half of the sequence space they fall in.
       const sequence = (Math.floor(at / attacks.length) % 4) * 2 ** 30
       const segment = { source: localAddress, sourcePort: localPort, port: remotePort, ttl }
       return (attacks[at % attacks.length] ?? []).map((flags, step) =>
@@ -226,14 +227,14 @@ test('forged segments without the sequence numbers end no moved connection', asy
   }
 })
 
-test('a connection works whose first packet after the SYN is its FIN', async () => {
+test('a connection works even if its first packet after the SYN is a FIN', async () => {
   await moveTo(1)
   const rules = 'iifname outside tcp flags & fin != 0 counter accept; iifname outside tcp flags & syn == 0 drop'
   await nft('router', `table inet lossy { chain out { type filter hook forward priority 0; ${rules}; }; }`)
   const sockets = ADDRESSES.map((host) => connect({ host, port: 80 }).end('?').resume())
   await eventually('both FINs have passed', async () => (await readCounter('router', 'inet lossy')) >= 2)
   await nft('router', 'delete table inet lossy')
-  await eventually('the Pods have answered', () => sockets.every(({ bytesRead }) => bytesRead === 1))
+  await eventually('the Pods have responded', () => sockets.every(({ bytesRead }) => bytesRead === 1))
   close(sockets)
 })
 
@@ -243,7 +244,7 @@ for (const [title, sources, size, dataBytes] of [
   ['IPv6 fragments', 'fd03:', 1448, 20_000],
   ['tiny IPv4 fragments', '203.0.113.', 24, 500],
 ] as const) {
-  test(`the rate limit bounds the frames that segments in ${title} cause`, async () => {
+  test(`the forwarding rate limit bounds the frames caused by segments in ${title}`, async () => {
     await moveTo(2)
     await second.rules.remove()
     await second.restart([PROGRAM, `--packets-per-second=${LIMIT}`])
@@ -254,13 +255,14 @@ for (const [title, sources, size, dataBytes] of [
     })
     const startMs = performance.now()
     const frames = await countCopies('router', packets.flat())
-    // A bucket starts with one second and 64 kB, which are 46 frames, and a fragment carries a little less than 1,500 bytes.
+    // A token bucket starts with one second's allowance plus 64 kB, which is 46 frames. A fragment carries a little
+    // less than 1,500 bytes.
     const allowed = 1.05 * LIMIT * (1 + (performance.now() - startMs) / 1000) + 46
     assert.ok(frames > 0 && frames <= allowed, `${frames} frames, ${allowed} allowed`)
   })
 }
 
-test('one client gets a quarter of the byte limit', async () => {
+test('connection forwarding limits one client to a quarter of the byte rate', async () => {
   await second.rules.remove()
   await second.restart([PROGRAM, `--packets-per-second=${LIMIT}`])
   await second.tell()

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The rules with real packets. Run by connections.test.ts, and on other kernels, where the arguments name uplinks. */
+/**
+ * Tests the connection forwarding rules with real packets. conn-forwarding.test.ts runs this file. It also runs on
+ * other kernels in QEMU, where the arguments name the uplink types.
+ */
 import assert from 'node:assert/strict'
 import { createSocket } from 'node:dgram'
 import { readFileSync } from 'node:fs'
@@ -34,7 +37,7 @@ after(leave)
 const sum = async (name: 'found' | 'passed') =>
   (await Promise.all(writers.map((writer) => writer.count()))).reduce((all, counters) => all + counters[name], 0)
 
-/** Sends 20 datagrams to a port without a Service, and returns how often the router sends one to a node. */
+/** Sends 20 datagrams to a port without a Service and returns how many times the router forwards one to a node. */
 async function circling(address: string): Promise<number> {
   const counting = 'chain through { type filter hook forward priority 0; udp dport 9 counter; udp dport 10 counter; }'
   await nft('router', `flush ruleset\ntable inet count { ${counting}; }`)
@@ -42,7 +45,7 @@ async function circling(address: string): Promise<number> {
   for (let sent = 0; sent < 20; sent++) socket.send('?', 9, address)
   socket.send('the last', 10, address)
   let before: string | undefined
-  await eventually('the packets have come to rest', async () => {
+  await eventually('the packet counter is stable', async () => {
     const [now, last] = (await listed('router', 'ruleset')).match(/(?<=packets )\d+/g) ?? []
     const atRest = last !== '0' && now === before
     before = now
@@ -55,24 +58,27 @@ async function circling(address: string): Promise<number> {
 const openFrom = (ports: readonly number[]) =>
   ADDRESSES.flatMap((host) => ports.map((localPort) => connect({ host, port: 80, localPort }).on('error', () => {})))
 
-/** Makes the Pod of node-3 drop packets, until its ruleset is flushed. */
+/** Makes node-3's Pod drop packets until its ruleset is flushed. */
 const deafen = (rules: string) =>
   nft('pod-3', `table inet deaf { chain in { type filter hook input priority 0; ${rules} }; }`)
 
-/** A Pod asks for the Pod of node-4: this scene has no rule that leads a Pod back to itself. */
+/**
+ * Returns whether the host can connect to port 81, which node-4's Pod serves. The fixture has no hairpin rule that
+ * would let a Pod reach itself.
+ */
 const reaches = (host: string, address: string) =>
   run(inside(host, 'nc', '-z', '-w', '30', address, '81')).then(
     () => true,
     () => false,
   )
 
-test('without the rules, a move breaks every connection', async () => {
+test('without connection forwarding, moving an address breaks every connection', async () => {
   const sockets = await openAt(1, 5)
   await moveTo(2)
   assert.equal(await broken(sockets), 20)
 })
 
-test('without the rules, 20 packets make 640; the rule of the BGP guide ends that, and a blackhole route harms', async () => {
+test("the BGP guide's rule stops the routing loop for unused ports, whereas a blackhole route breaks local access", async () => {
   await moveTo(1)
   assert.equal(await circling(ADDRESSES[0]), 640)
   const guide = readFileSync(join(import.meta.dirname, '../../docs/guides/bgp.md'), 'utf8')
@@ -87,10 +93,10 @@ test('without the rules, 20 packets make 640; the rule of the BGP guide ends tha
   await run(['ip', '-n', 'node-1', 'route', 'delete', 'blackhole', '192.0.2.0/24'])
 })
 
-test('connections that were open before the program started survive a move to each node, and count once', async () => {
+test('connections opened before the forwarding agent started survive a move to each node and are counted once', async () => {
   const sockets = await openAt(1, 10)
   await Promise.all(writers.map((writer) => writer.restart()))
-  await first.tell() // alone, because the first rules make the kernel load its modules
+  await first.tell() // This agent goes first, because the first rules make the kernel load its modules.
   assert.equal(await sum('found'), 0)
   for (const node of [4, 3, 2, 1, 2]) {
     await moveTo(node)
@@ -98,7 +104,7 @@ test('connections that were open before the program started survive a move to ea
   }
   assert.equal((await first.count()).found, 40)
   assert.equal(await sum('found'), 40)
-  for (const socket of sockets) socket.end() // FIN is invalid where the connection is unknown
+  for (const socket of sockets) socket.end() // A FIN is invalid on a node that does not know the connection.
   await eventually('the Pods have closed their ends', () => sockets.every((socket) => socket.destroyed))
   assert.deepEqual(
     sockets.filter((socket) => socket.errored),
@@ -106,7 +112,7 @@ test('connections that were open before the program started survive a move to ea
   )
 })
 
-test('new connections stay on their node', async () => {
+test('connection forwarding leaves new connections on the node where they arrive', async () => {
   const before = (await third.count()).found
   const sockets = await openAt(3, 5)
   assert.deepEqual([await broken(sockets), (await third.count()).found], [0, before])
@@ -114,7 +120,7 @@ test('new connections stay on their node', async () => {
   close(sockets)
 })
 
-test('far clients are found at the fourth node: their packets arrive with a time to live of 10 to 40', async () => {
+test('packets of distant clients with a TTL as low as 10 still reach the fourth node', async () => {
   const sockets = await openAt(1, 2)
   await moveTo(2)
   for (const ttl of [10, 11, 37, 40, 254]) {
@@ -129,20 +135,20 @@ test('far clients are found at the fourth node: their packets arrive with a time
   close(sockets)
 })
 
-test('a connection that no node knows gets a reset, and a packet is forwarded four times', async () => {
+test('a connection that no node knows is reset after its packet is forwarded four times', async () => {
   const sockets = await openAt(1, 2)
   await second.tell({ finds: [], rejects: [] })
   await moveTo(2)
   assert.equal(await broken(sockets), 8)
   const before = await sum('passed')
   await run([PEER, 'flood', ADDRESSES[0], '50', '1'])
-  await eventually('all packets are passed on', async () => (await sum('passed')) >= before + 200)
+  await eventually('all packets are forwarded', async () => (await sum('passed')) >= before + 200)
   assert.equal(await sum('passed'), before + 200)
 })
 
-test('the client gets its reset also if the last node gives the packet to a dead Pod', async () => {
+test('the client gets a reset even if the last node delivers the packet to a dead Pod', async () => {
   const sockets = await openAt(1, 2)
-  await third.tell(listOf(1)) // so node-1 never sees the packets
+  await third.tell(listOf(1)) // With this list, node-1 never sees the packets.
   await nft('pod-4', 'table inet dead { chain in { type filter hook input priority 0; tcp dport 80 drop; }; }')
   await moveTo(2)
   assert.equal(await broken(sockets), 8)
@@ -154,10 +160,10 @@ test('a connection whose conntrack entry is lost survives on its node, as it doe
   const opened = await openAt(1, 5)
   const sockets = opened.filter(({ remotePort }) => remotePort === 80)
   await run(inside('node-1', 'conntrack', '--flush'))
-  // The Pod does not see the first attempts, so their retransmissions meet an entry that has had no reply.
+  // The Pod does not see the first attempts, so their retransmissions match a conntrack entry that has had no reply.
   await nft('pod-1', 'table inet slow { chain in { type filter hook input priority 0; tcp dport 80 counter drop; }; }')
   const answers = broken(sockets)
-  await eventually('each connection has sent a packet again', async () => {
+  await eventually('each connection has retransmitted a packet', async () => {
     const dropped = Number(/packets (\d+)/.exec(await listed('pod-1', 'ruleset'))?.[1])
     return dropped >= 2 * sockets.length || sockets.some((socket) => socket.destroyed)
   })
@@ -166,7 +172,7 @@ test('a connection whose conntrack entry is lost survives on its node, as it doe
   close(opened)
 })
 
-test('ICMP errors reach the Pod of a moved connection, so path MTU discovery works', async () => {
+test('ICMP errors reach the Pod of a forwarded connection, so path MTU discovery works', async () => {
   const sockets = await openAt(1, 1)
   await moveTo(2)
   const routes = ['198.51.100.7', 'fd01::7'].map((client) => `${client} dev outside mtu lock 1400`)
@@ -176,12 +182,12 @@ test('ICMP errors reach the Pod of a moved connection, so path MTU discovery wor
   const bytes = Buffer.alloc(20_000)
   let missing = bytes.length * sockets.length
   for (const socket of sockets) socket.on('data', ({ length }: Buffer) => (missing -= length)).write(bytes)
-  await eventually('the large answers have arrived', () => missing === 0)
+  await eventually('the large responses have arrived', () => missing === 0)
   await changeRoutes('delete')
   close(sockets)
 })
 
-test('a connection counts as forwarded only when its packets are delivered to the Pod', async () => {
+test('a connection is counted as forwarded only once its packets are delivered to the Pod', async () => {
   const sockets = await openAt(1, 5)
   const before = (await first.count()).found
   await nft('node-1', 'table inet wall { chain through { type filter hook forward priority 0; counter drop; }; }')
@@ -196,19 +202,19 @@ test('a connection counts as forwarded only when its packets are delivered to th
   close(sockets)
 })
 
-test('the agent counts the open connections that entered at its node, also after they have moved', async () => {
+test('the forwarding agent counts the open connections that entered at its node, even after a move', async () => {
   await run(['ip', '-all', 'netns', 'exec', 'conntrack', '--flush'])
   const sockets = await openAt(1, 3)
   await moveTo(2)
   assert.equal(await broken(sockets), 0)
-  // Node-4 has conntrack entries for the connections to its Pod, but they did not enter there.
+  // node-4 has conntrack entries for the connections to its Pod, but they did not enter there.
   const counts = await Promise.all(writers.map(({ rules }) => rules.countOpenConnections()))
   assert.deepEqual(counts, [12, 0, 0, 0])
   close(sockets)
   await eventually('closed connections are not counted', async () => (await first.rules.countOpenConnections()) === 0)
 })
 
-test('a node with an old entry for the same ports asks, too: after a reused port, and after a repeated SYN', async () => {
+test('a node with a stale conntrack entry for a reused port or a repeated SYN still forwards the connection', async () => {
   await moveTo(3)
   const reused = openFrom([2001])
   assert.equal(await broken(reused), 0)
@@ -218,7 +224,7 @@ test('a node with an old entry for the same ports asks, too: after a reused port
   await eventually('node-3 has seen both SYNs', async () => !(await listed('pod-3', 'ruleset')).includes('packets 0'))
   close(unanswered)
   await nft('pod-3', 'flush ruleset')
-  await sleep(20) // sequence numbers follow the clock, which must leave the old window
+  await sleep(20) // Initial sequence numbers follow the clock, which must advance past the old window.
   await moveTo(1)
   const sockets = openFrom([2001, 2002])
   assert.equal(await broken(sockets), 0)
@@ -229,20 +235,20 @@ test('a node with an old entry for the same ports asks, too: after a reused port
   close(sockets)
 })
 
-test('packets beyond the window of a connection that lives are passed on, and no Pod resets the connection', async () => {
+test('out-of-window packets of a live connection are forwarded and cause no reset from a Pod', async () => {
   const sockets = await openAt(1, 10)
   const before = await sum('passed')
   // This puts half of the packets ahead of their window, and half behind it.
   const stray = 'iifname outside tcp sequence set tcp sequence ^ 0x40000000'
   await nft('router', `table inet stray { chain out { type filter hook postrouting priority 0; ${stray}; }; }`)
   const answers = broken(sockets)
-  await eventually('packets are passed on', async () => (await sum('passed')) >= before + 3)
+  await eventually('packets are forwarded', async () => (await sum('passed')) >= before + 3)
   await nft('router', 'flush ruleset')
   assert.equal(await answers, 0)
   close(sockets)
 })
 
-test('with the reject rule, 20 packets stay 20, and nodes and Pods reach the address', async () => {
+test('the reject rule prevents the routing loop for unused ports, and nodes and Pods still reach the address', async () => {
   await moveTo(1)
   await first.tell({ finds: [], rejects: ADDRESSES.map(ip) })
   for (const address of ADDRESSES) {
@@ -252,13 +258,13 @@ test('with the reject rule, 20 packets stay 20, and nodes and Pods reach the add
   await first.tell()
 })
 
-test('the rules outlive the program, and come back after `nft flush ruleset`', async () => {
+test('the forwarding rules outlive the agent and are restored after `nft flush ruleset`', async () => {
   const sockets = await openAt(1, 5)
   await moveTo(2)
   await second.stop()
   assert.equal(await broken(sockets), 0)
   await second.restart()
-  assert.ok((await second.count()).passed >= 20, 'the counters go on')
+  assert.ok((await second.count()).passed >= 20, 'the counters survive the restart')
   await nft('node-2', `flush ruleset\n${proxyRules(2)}`)
   await second.program.said('writing them again', PATIENCE_MS)
   await second.count()
@@ -266,12 +272,12 @@ test('the rules outlive the program, and come back after `nft flush ruleset`', a
   close(sockets)
 })
 
-test('`nft` can load what it lists, so a saved ruleset stays usable', async () => {
+test('`nft` can reload its listing of the forwarding rules, so a saved ruleset stays usable', async () => {
   await nft('pod-2', await listed('node-2', 'table', 'ip', 'metallb'))
   await nft('pod-2', await listed('node-2', 'table', 'ip6', 'metallb'))
 })
 
-test('after SIGTERM the program still removes the rules when the speaker asks', async () => {
+test("after SIGTERM, the forwarding agent still removes its rules at the speaker's request", async () => {
   assert.deepEqual(await second.tables(), ['ip', 'ip6'])
   second.program.signal('SIGTERM')
   await second.rules.remove()

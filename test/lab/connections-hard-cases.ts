@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The program `connections` under AddressSanitizer, beside firewalls, floods and liars. Run by connections.long.test.ts. */
+/**
+ * Tests the connection forwarding agent under AddressSanitizer, with firewalls, floods and malformed input.
+ * conn-forwarding.long.test.ts runs this file.
+ */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { globSync } from 'node:fs'
@@ -55,7 +58,9 @@ after(leave)
 const everywhere = (command: readonly string[], input?: (node: number) => string) =>
   Promise.all(NODES.map((node) => run(inside(`node-${node}`, ...command), input?.(node))))
 
-/** Opens connections at node-1, moves them to node-2, which is furthest from it, and counts the broken ones. */
+/**
+ * Opens connections at node-1, moves the address to node-2, which is the most hops away, and returns how many broke.
+ */
 async function brokenByMove(): Promise<number> {
   const sockets = await openAt(1, 5)
   await moveTo(2)
@@ -64,7 +69,7 @@ async function brokenByMove(): Promise<number> {
   return count
 }
 
-test('a firewall that drops in OUTPUT: clients get their reset at once; with one rule more, nothing breaks', async () => {
+test('a default-drop OUTPUT firewall resets forwarded connections at once, unless it accepts untracked packets', async () => {
   const output =
     'type filter hook output priority 0; policy drop; ct state established,related accept; meta l4proto icmpv6 accept'
   await nft('node-2', `table inet wall { chain output { ${output}; }; }`)
@@ -78,7 +83,7 @@ test('a firewall that drops in OUTPUT: clients get their reset at once; with one
 
 for (const [name, rulesOf] of Object.entries(PLUGINS)) {
   for (const iptables of ['iptables-nft', 'iptables-legacy']) {
-    test(`beside the rules of ${name} in ${iptables}, with a strict rp_filter, nothing breaks`, async () => {
+    test(`connection forwarding works with the rules of ${name} in ${iptables} and a strict rp_filter`, async () => {
       await everywhere(['sysctl', '-w', 'net.ipv4.conf.all.rp_filter=1'])
       await everywhere([`${iptables}-restore`, '--wait'], rulesOf)
       assert.equal(await brokenByMove(), 0)
@@ -89,22 +94,24 @@ for (const [name, rulesOf] of Object.entries(PLUGINS)) {
   }
 }
 
-test('where conntrack is not loose, nothing breaks', async () => {
+test('connection forwarding works with nf_conntrack_tcp_loose=0', async () => {
   await everywhere(['sysctl', '-w', 'net.netfilter.nf_conntrack_tcp_loose=0'])
   const chains = () => everywhere(['nft', 'list', 'chain', 'ip6', 'metallb', 'search'])
-  await eventually('the programs know it', async () => (await chains()).every((chain) => !chain.includes('invalid')))
+  await eventually('the agents have applied the setting', async () =>
+    (await chains()).every((chain) => !chain.includes('invalid')),
+  )
   assert.equal(await brokenByMove(), 0)
   await everywhere(['sysctl', '-w', 'net.netfilter.nf_conntrack_tcp_loose=1'])
 })
 
-test('the agent counts open connections in a conntrack table that needs many netlink messages', async () => {
+test('the forwarding agent counts open connections in a conntrack dump that spans many netlink messages', async () => {
   await run(inside('node-1', 'conntrack', '--flush'))
   const sockets = await openAt(1, 100)
   assert.equal(await first.rules.countOpenConnections(), 400)
   close(sockets)
 })
 
-test('streams of large packets go on while the address moves', async () => {
+test('streams of large packets continue while the address moves between nodes', async () => {
   const sockets = await openAt(1, 1)
   const bytes = Buffer.alloc(4 << 20)
   let missing = 0
@@ -113,7 +120,7 @@ test('streams of large packets go on while the address moves', async () => {
     missing += bytes.length * sockets.length
     for (const socket of sockets) socket.write(bytes)
     await moveTo(node)
-    await eventually(`all is back through node-${node}`, () => missing === 0)
+    await eventually(`all data is echoed through node-${node}`, () => missing === 0)
   }
   close(sockets)
 })
@@ -123,8 +130,8 @@ for (const [name, sources, share] of [
   ['one address', 1, 1 / 4],
   ['forged addresses', 100_000, 1],
 ] as const) {
-  test(`beside a flood from ${name}, a node passes on no more than its limit, and nothing breaks`, async (t) => {
-    await second.rules.remove() // with the buckets that have the old rate
+  test(`connection forwarding stays within its rate limit and breaks no connection during a flood from ${name}`, async (t) => {
+    await second.rules.remove() // This also removes the token buckets that have the old rate.
     await second.restart([CHECKED, `--packets-per-second=${LIMIT}`])
     const sockets = await openAt(1, 10, [ADDRESSES[0]])
     await moveTo(2)
@@ -142,7 +149,7 @@ for (const [name, sources, share] of [
   })
 }
 
-test('programs that are killed and started under traffic break nothing', async () => {
+test('killing and restarting the forwarding agents under traffic breaks no connection', async () => {
   const sockets = await openAt(1, 5)
   await moveTo(2)
   const over = new AbortController()
@@ -159,20 +166,20 @@ test('programs that are killed and started under traffic break nothing', async (
   close(sockets)
 })
 
-test('the rules work while a speaker is connected, and leave packets alone when their lifetime is over', async () => {
+test('the forwarding rules stay active while a speaker is connected and expire after their lifetime', async () => {
   await second.restart([CHECKED, '--lifetime=3'])
   await second.tell()
   await sleep(3100)
   assert.equal(await brokenByMove(), 0)
   second.program.signal('SIGKILL')
-  await eventually('the lifetime is over', async () => !(await listed('node-2', 'ruleset')).includes('host timeout'))
+  await eventually('the rules have expired', async () => !(await listed('node-2', 'ruleset')).includes('host timeout'))
   assert.equal(await brokenByMove(), 20)
   await run(inside('node-2', CHECKED, '--remove'))
   assert.deepEqual(await second.tables(), [])
   await second.restart([CHECKED])
 })
 
-/** The elements that the kernel of node-1 has, as `set address port node`. */
+/** Returns the set and map elements in node-1's kernel, as `set address port node`. */
 async function elements(): Promise<string[]> {
   const found = []
   for (const family of await first.tables()) {
@@ -204,7 +211,10 @@ function elementsOf(lists: readonly ConnectionList[]): string[] {
     .toSorted()
 }
 
-/** Differs with the round in its port, its nodes and their number; a fifth of the Services is gone in each round. */
+/**
+ * Returns a Service's forwarding list for a round. The port, the nodes and their number vary by round, and a fifth of
+ * the Services is absent in each.
+ */
 function listIn(round: number, service: number): ConnectionList {
   const turn = service + round * (1 + (service % 7))
   if (turn % 5 === 0) return { finds: [], rejects: [] }
@@ -214,7 +224,7 @@ function listIn(round: number, service: number): ConnectionList {
   return { finds: [{ ip: ip(address), port: 80 + (turn % 2), ask }], rejects: turn % 3 ? [ip(address)] : [] }
 }
 
-test('the kernel has the lists of 2,000 Services, whatever happens between two changes', async () => {
+test('the kernel holds the forwarding lists of 2,000 Services after restarts, flushes and tampering', async () => {
   const events = [
     () => first.tell({ finds: [], rejects: [] }),
     () => first.restart([CHECKED]),
@@ -224,7 +234,8 @@ test('the kernel has the lists of 2,000 Services, whatever happens between two c
     async () => {
       first.program.signal('SIGKILL')
       await first.program.ended()
-      await nft('node-1', 'delete table ip metallb\ntable ip metallb { set services { type mark; }; }') // another version
+      // Simulates a table from another version.
+      await nft('node-1', 'delete table ip metallb\ntable ip metallb { set services { type mark; }; }')
       await first.restart([CHECKED])
     },
   ]
@@ -237,7 +248,7 @@ test('the kernel has the lists of 2,000 Services, whatever happens between two c
   }
 })
 
-test('a change writes only the difference', async () => {
+test('the forwarding agent writes only the difference for a change', async () => {
   const untouched = elementsOf([listOf(1), listIn(0, 2)]).filter((element) => element !== 'services 192.0.2.80 81')
   // The periodic check restores the deleted element too, so an attempt that it interrupts is repeated.
   await eventually('a change leaves a deleted element alone', async () => {
@@ -254,7 +265,7 @@ test('a change writes only the difference', async () => {
   await eventually('the check has restored it', async () => (await elements()).includes('services 192.0.2.80 81'))
 })
 
-test('text, differences without a list, and half a list change nothing', async () => {
+test('the forwarding agent ignores text input, a diff without a full list, and a truncated list', async () => {
   first.rules.close()
   const before = await elements()
   const put = encodePut({ ip: ip('192.0.2.9'), port: 80, ask: [] })
@@ -264,19 +275,19 @@ test('text, differences without a list, and half a list change nothing', async (
     socket.end(Buffer.concat(records)).resume()
     await once(socket, 'close')
   }
-  await sleep(1100) // past the program's next check
+  await sleep(1100) // Wait past the agent's next periodic check.
   assert.deepEqual(await elements(), before)
   assert.equal(first.program.log.match(/malformed record/g)?.length, 2)
 })
 
-test('without NET_ADMIN the program lives, and the speaker can say what to do', async () => {
+test('without NET_ADMIN, the forwarding agent keeps running and the speaker reports the missing capability', async () => {
   await first.restart([PROGRAM], '-all')
   await first.tell()
   assert.match(JSON.stringify(first.rules.state), /"failing".*EPERM.*the capability NET_ADMIN/)
   await first.program.said('the kernel refuses the rules', PATIENCE_MS)
 })
 
-test('a wrong flag is named, and the sanitizers have found nothing', async () => {
+test('the forwarding agent names an invalid flag and exits without sanitizer findings', async () => {
   await assert.rejects(run([CHECKED, '--packets-per-second=-5']), /--packets-per-second=-5 is no flag, or its value/)
   await Promise.all(writers.map((writer) => writer.stop()))
 })

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Builds the packets that an attacker forges for the Service addresses of connections-scene.ts, and sends them. */
+/** Builds and sends the packets that an attacker forges for the Service addresses of conn-forwarding-fixture.ts. */
 import { run } from '../../lab/command.ts'
 import { ipBytes } from '../../src/lib/ip-bytes.ts'
 import { ADDRESSES, inside, ip, PEER } from './connections-scene.ts'
 
 export const TCP_FLAGS = { fin: 0x01, syn: 0x02, rst: 0x04, ack: 0x10 } as const
 
-/** The family of `source` selects the Service address. By default it is an ACK without data for port 80. */
+/**
+ * Description of a forged TCP segment. The IP family of `source` selects the Service address. The default is an ACK
+ * without data for port 80.
+ */
 export type Segment = Readonly<{
   source: string
   sourcePort?: number
@@ -22,7 +25,7 @@ const findServiceAddress = (source: string) => ADDRESSES[isIpv6(source) ? 1 : 0]
 const encodeWords = (...words: readonly number[]) => Buffer.from(words.flatMap((word) => [word >> 8, word & 255]))
 const encodeAddresses = (...addresses: readonly string[]) => Buffer.concat(addresses.map((one) => ipBytes(ip(one))))
 
-/** RFC 1071, for an even number of bytes. */
+/** Computes the Internet checksum (RFC 1071) over an even number of bytes. */
 function computeChecksum(...parts: readonly Buffer[]): number {
   const bytes = Buffer.concat(parts)
   let sum = 0
@@ -30,7 +33,10 @@ function computeChecksum(...parts: readonly Buffer[]): number {
   return 0xffff - (sum % 0xffff || 0xffff)
 }
 
-/** `addresses`: source and destination. The kernel fills in the checksum of an IPv4 header. */
+/**
+ * Prepends an IPv4 or IPv6 header. `addresses` holds the source and destination. The kernel fills in the IPv4 header
+ * checksum.
+ */
 function addIpHeader(addresses: Buffer, payload: Buffer, { protocol = 6, ttl = 64, id = 1, fragment = 0 }): Buffer {
   const header =
     addresses.length === 8
@@ -60,7 +66,7 @@ export function buildSegment(segment: Segment): Buffer {
   return addIpHeader(addresses, tcp, { ttl })
 }
 
-/** Returns a "destination unreachable" from `source` that quotes a TCP segment of the Service. */
+/** Returns an ICMP Destination Unreachable from `source` that quotes a TCP segment of the Service. */
 export function buildIcmpError({ source, ttl = 64 }: Segment): Buffer {
   const service = findServiceAddress(source)
   const addresses = encodeAddresses(source, service)
@@ -70,7 +76,7 @@ export function buildIcmpError({ source, ttl = 64 }: Segment): Buffer {
   return addIpHeader(addresses, icmp, { protocol: isIpv6(source) ? 58 : 1, ttl })
 }
 
-/** Splits a packet of `buildSegment` into fragments with `size` bytes, a multiple of 8. `id` must not be 0. */
+/** Splits a packet from `buildSegment` into fragments of `size` bytes, a multiple of 8. `id` must not be 0. */
 export function splitIntoFragments(packet: Buffer, size: number, id: number): Buffer[] {
   const isIpv4 = packet[0] === 0x45
   const [addresses, payload] = isIpv4
@@ -84,7 +90,7 @@ export function splitIntoFragments(packet: Buffer, size: number, id: number): Bu
   })
 }
 
-/** Sends the packets from a host, by its routes. */
+/** Sends raw IP packets from a host, using its routing table. */
 export async function sendFrom(host: string, packets: readonly Buffer[]): Promise<void> {
   await run(inside(host, PEER, 'send'), packets.map((packet) => `${packet.toString('hex')}\n`).join(''))
 }

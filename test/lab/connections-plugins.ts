@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What network plugins write with iptables on node-N of connections-scene.ts, for `iptables-restore`: each chain that
- * a client's packet or its copy passes. Prefixes stand in for the ipsets of Calico.
+ * iptables rules that CNI plugins install on a node of conn-forwarding-fixture.ts, in `iptables-restore` format. They
+ * include every chain that a client's packet or its forwarded copy traverses. Prefixes stand in for Calico's ipsets.
  */
 
-/** Calico with its defaults, and a NetworkPolicy that lets only port 80 reach the Pod. */
+/** Returns Calico's default rules, with a NetworkPolicy that allows only port 80 to reach the Pod. */
 const calico = () => `*raw
 :cali-PREROUTING -
 :cali-OUTPUT -
@@ -59,7 +59,7 @@ COMMIT
 COMMIT
 `
 
-/** Flannel with --ip-masq, on a node that forwards nothing else. */
+/** Returns the rules of Flannel with --ip-masq, on a node that forwards nothing else. */
 const flannel = (node: number) => `*nat
 :FLANNEL-POSTRTG -
 -A POSTROUTING -j FLANNEL-POSTRTG
@@ -81,5 +81,5 @@ COMMIT
 
 export const PLUGINS: Readonly<Record<string, (node: number) => string>> = { Calico: calico, Flannel: flannel }
 
-/** Takes all of that out again. */
+/** Input for `iptables-restore` that removes all CNI rules. */
 export const NO_PLUGIN = '*raw\nCOMMIT\n*mangle\nCOMMIT\n*nat\nCOMMIT\n*filter\n:FORWARD ACCEPT\nCOMMIT\n'

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The program `connections` on real links, in a sandbox. This process is the client, and tells the programs their lists.
+ * Sandbox fixture that runs the connection forwarding agent on real links. This process acts as the client and sends
+ * the agents their forwarding lists.
  *
- *   client ── router ══ switch ══ node-1 … node-4, each with a Pod that echoes
+ *   client ── router ══ switch ══ node-1 … node-4, each with an echo Pod
  *
- * A few rules stand in for kube-proxy; test/cluster-whole/ has the real one. Port 80 leads to the node's own Pod, as with
- * `externalTrafficPolicy: Local`. Port 81 leads to the Pod of node-4, as with `Cluster`.
+ * A few nftables rules stand in for kube-proxy, which the end-to-end tests run for real. Port 80 leads to the node's
+ * local Pod, as with `externalTrafficPolicy: Local`. Port 81 leads to node-4's Pod, as with `Cluster`.
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -25,7 +26,7 @@ export const PROGRAM = join(import.meta.dirname, '../../build/native/connections
 export const PEER = buildTool('test/lab/connections-peer.c')
 export const ADDRESSES = ['192.0.2.80', '2001:db8:80::80'] as const
 export const NODES = [1, 2, 3, 4] as const
-/** Under tools/other-kernel on a busy machine, the first rules take a minute, because the kernel loads ten modules. */
+/** In QEMU on a loaded machine, installing the first rules takes a minute, because the kernel loads ten modules. */
 export const PATIENCE_MS = process.env['METALLB_EMULATED'] ? 300_000 : 30_000
 const DIRECTORY = sandboxDirectory() ?? ''
 
@@ -36,14 +37,17 @@ export const listed = (host: string, ...what: readonly string[]) => run(inside(h
 
 const endings: (() => void)[] = []
 
-/** Starts a program on a host, and ends it in `leave`. */
+/** Starts a process on a host. `stopForwardingFixture` kills it. */
 export function start(host: string, command: readonly string[], name = host): Program {
   const program = new Program({ name, command: inside(host, ...command) }, DIRECTORY)
   endings.push(() => program.signal('SIGKILL'))
   return program
 }
 
-/** Each node forwards to the next one, so the fourth hop returns a packet to the node at which it arrived. */
+/**
+ * Returns a node's default forwarding list. Each node forwards to the next, so the fourth hop returns a packet to the
+ * node where it arrived.
+ */
 export function listOf(node: number): ConnectionList {
   const next = (node % NODES.length) + 1
   const links = [{ name: 'uplink', role: 'ingress' }] as const
@@ -53,7 +57,7 @@ export function listOf(node: number): ConnectionList {
   return { finds, rejects: ADDRESSES.map(ip) }
 }
 
-/** The program of one node, and what its speaker would hold. */
+/** One node's forwarding agent process, together with the client that its speaker would use. */
 export class Writer {
   readonly host: string
   readonly socketPath: string
@@ -69,14 +73,14 @@ export class Writer {
   }
 
   get program(): Program {
-    return this.#program ?? assert.fail('the program was not started')
+    return this.#program ?? assert.fail('the agent was not started')
   }
 
   get rules(): ConnectionRules {
     return this.#rules ?? assert.fail('no speaker is connected')
   }
 
-  /** Kills the program if it runs, and starts `command` with the rights of its container. */
+  /** Kills the agent if it is running, and starts `command` with the capabilities of the agent's container. */
   async restart(command: readonly string[] = [PROGRAM], rights = '-all,+net_admin'): Promise<void> {
     this.#program?.signal('SIGKILL')
     await this.#program?.ended()
@@ -84,7 +88,7 @@ export class Writer {
     await this.#program.said('waiting for the list', PATIENCE_MS)
   }
 
-  /** Connects as a new speaker, and waits for the answer to its list. */
+  /** Connects as a new speaker, sends the forwarding list and waits for the acknowledgement. */
   async tell(list = this.#list): Promise<void> {
     this.#rules?.close()
     this.#rules = new ConnectionRules({ socketPath: this.socketPath, clock: systemClock, onChange: () => {} })
@@ -102,7 +106,7 @@ export class Writer {
     assert.ok(answered, this.program.describe())
   }
 
-  /** The counters of this moment: a commit is answered at once. */
+  /** Returns the agent's current counters. It resends the list, because the agent replies to a commit immediately. */
   async count(): Promise<ConnectionCounters> {
     await this.tell()
     assert.deepEqual(this.rules.state, { code: 'writing' })
@@ -113,7 +117,7 @@ export class Writer {
     return (await listed(this.host, 'tables')).match(/\w+(?= metallb)/g) ?? []
   }
 
-  /** Ends the program as its Pod would, and fails if the program or a sanitizer objects. */
+  /** Stops the agent with SIGTERM, and fails if the agent or a sanitizer exits with an error. */
   async stop(): Promise<void> {
     this.program.signal('SIGTERM')
     this.#rules?.close()
@@ -121,14 +125,17 @@ export class Writer {
   }
 }
 
-/** What a node's address is on: commands that make the link `uplink` of the cables eth0 and eth1. */
+/** `ip` commands, by uplink type, that build a node's interface `uplink` from eth0 and eth1. */
 const UPLINKS: Readonly<Record<string, string>> = {
   cable: 'link set eth0 name uplink',
   vlan: 'link set eth0 up\nlink add link eth0 name uplink type vlan id 7',
   bond: 'link add uplink type bond mode active-backup\nlink set eth0 master uplink\nlink set eth1 master uplink',
 }
 
-/** Builds the network. Nodes take their uplinks from the list in turn; the router bridges all of them. */
+/**
+ * Builds the network and returns the four agents, not yet started. The nodes get the uplink types round-robin, and the
+ * router bridges them all.
+ */
 export async function buildScene(uplinks: readonly string[] = ['cable']): Promise<[Writer, Writer, Writer, Writer]> {
   await settleIn()
   const hosts = ['router', ...NODES.flatMap((node) => [`node-${node}`, `pod-${node}`])]
@@ -141,7 +148,8 @@ export async function buildScene(uplinks: readonly string[] = ['cable']): Promis
     'link add out type veth peer name outside netns router',
     ...addressed('out', '198.51.100.7/24', 'fd01::7'),
   ]
-  // A delayed ACK would leave 40 ms after `broken` has returned, when a test may have taken the rules away.
+  // A delayed ACK would be sent 40 ms after `countBrokenConnections` returns, when a test may already have removed the
+  // rules.
   const routes = routed('198.51.100.1', 'fd01::1').map((route) => `${route} quickack 1`)
   await run(['ip', '-batch', '-'], [...client, ...routes].join('\n'))
   const uplinkOf = (node: number) => uplinks[(node - 1) % uplinks.length] ?? ''
@@ -193,6 +201,7 @@ async function buildNode(node: number, uplink: string): Promise<void> {
   await start(`pod-${node}`, [PEER, 'echo']).said('ready', PATIENCE_MS)
 }
 
+/** Returns the nftables rules that stand in for kube-proxy on a node. */
 export function proxyRules(node: number): string {
   return `table inet proxy {
     chain services {
@@ -208,13 +217,13 @@ export function proxyRules(node: number): string {
   }`
 }
 
-/** Makes the router send both addresses to a node. */
+/** Makes the router send both Service addresses to the node. */
 export async function moveTo(node: number): Promise<void> {
   const [ipv4, ipv6] = ADDRESSES
   await configure('router', [`route replace ${ipv4} via 10.0.0.${node}`, `route replace ${ipv6} via fd00::${node}`])
 }
 
-/** Opens `each` connections for each address and port through a node. All have had an answer. */
+/** Opens `each` connections per address and port through the node, and asserts that each gets an echo. */
 export async function openAt(node: number, each: number, addresses: readonly string[] = ADDRESSES): Promise<Socket[]> {
   await moveTo(node)
   const ends = addresses.flatMap((host) => [80, 81].map((port) => ({ host, port, noDelay: true })))
@@ -224,7 +233,7 @@ export async function openAt(node: number, each: number, addresses: readonly str
   return sockets
 }
 
-/** Asks on each connection, and counts those that are reset. Throws if one has neither an answer nor a reset. */
+/** Sends a byte on each connection and returns how many are reset. Throws if one gets neither an echo nor a reset. */
 export async function broken(sockets: readonly Socket[]): Promise<number> {
   const signal = AbortSignal.timeout(PATIENCE_MS)
   const answers = sockets.map(async (socket) => {
@@ -242,17 +251,17 @@ export function close(sockets: readonly Socket[]): void {
   for (const socket of sockets) socket.destroy()
 }
 
-/** Waits for something that the kernel or a program does by itself. */
+/** Polls until the condition holds, for changes that the kernel or an agent makes asynchronously. */
 export async function eventually(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
   await until(
     async () => (await holds()) || undefined,
-    () => `waited in vain until ${what}`,
+    () => `timed out waiting until ${what}`,
     PATIENCE_MS,
   )
 }
 
-/** Ends all programs and sockets, so that the process can end by itself, with the verdict of its tests. */
+/** Kills all processes and closes all sockets, so that this process can exit with the result of its tests. */
 export function leave(): void {
   for (const end of endings.splice(0)) end()
-  process.channel?.unref() // to the launcher of the sandbox
+  process.channel?.unref() // This is the IPC channel to the sandbox launcher.
 }

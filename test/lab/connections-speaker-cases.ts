@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Connection forwarding with real speakers, on nodes with two networks. The InternalIPs are on `mgmt`, and the Service addresses
- * are advertised on `uplink`. Run by connections.long.test.ts. Each test continues from the state that the previous one left.
+ * Tests connection forwarding with real speakers on nodes with two networks. The InternalIPs are on `mgmt`, and the
+ * Service addresses are advertised on `uplink`. conn-forwarding.long.test.ts runs this file. Each test continues from
+ * the state that the previous one left.
  *
- * Without arguments, the reverse-path filter is strict. With `transit`, the nodes share no network on `uplink`, so copies go
- * by `mgmt`. With `asymmetric`, the default route uses a third interface.
+ * Without arguments, the reverse path filter is strict. With `transit`, the nodes share no subnet on `uplink`, so
+ * forwarded packets use `mgmt`. With `asymmetric`, the default route uses a third interface.
  */
 import assert from 'node:assert/strict'
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
@@ -35,7 +36,7 @@ const MANIFESTS = join(DIRECTORY, 'manifests')
 const NODES = [1, 2] as const
 const [IS_TRANSIT, IS_ASYMMETRIC] = ['transit', 'asymmetric'].map((name) => process.argv.includes(name))
 
-/** The Service that has the addresses, the nodes of its Pods, and the drained node. */
+/** Desired cluster state: the Service that has the addresses, the nodes of its Pods, and the drained node. */
 type ClusterState = Readonly<{ service: string; pods: readonly number[]; drained?: number }>
 
 function writeManifests({ service, pods, drained }: ClusterState): void {
@@ -81,7 +82,10 @@ async function openConnections(): Promise<Socket[]> {
   return sockets
 }
 
-/** Gives a node its own network with the router, on the given interfaces of both, and routes by it. */
+/**
+ * Creates a dedicated subnet between a node and the router on the given interfaces, and makes it the node's default
+ * route.
+ */
 async function routeBy(node: number, [link, routerLink]: readonly [string, string], network: number): Promise<void> {
   const [ipv4, ipv6] = [`10.${network}.0.`, `fd${network}::`]
   await configure('router', addressed(routerLink, `${ipv4}254/24`, `${ipv6}254`))
@@ -143,7 +147,7 @@ test('connections survive when their address moves to a Service with policy Loca
   close(sockets)
 })
 
-test('connections survive when the node that answers loses its conntrack entries', async () => {
+test('connections survive when the announcing node loses its conntrack entries', async () => {
   const sockets = await openConnections()
   await run(inside('node-2', 'conntrack', '--flush'))
   assert.equal(await broken(sockets), 0)

@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from './failover-sandbox.ts'
 
-test('the program connections, with real packets (connections-cases.ts, in a sandbox)', async () => {
+test('the connection forwarding agent keeps TCP connections alive when an address moves', async () => {
   await runScript([join(import.meta.dirname, 'connections-cases.ts')])
 })

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The real controller killed (-9) at random moments while Services come, change and go. Whatever the moment: no address
- * is held by two Services, none lies outside the pool, and a Service that was seen with an address keeps it.
+ * Kills the real controller with SIGKILL at random moments while Services are created, updated and deleted. At every
+ * point, no address is assigned to two Services, none lies outside the pool, and a Service keeps the address that it
+ * was seen with.
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -15,7 +16,7 @@ import { Daemon } from '../build/daemon.ts'
 const METALLB = join(import.meta.dirname, '../../bin/metallb')
 const KILLS = 25
 const SERVICES = 40
-const ADDRESSES = 30 // fewer than Services, so that freed room is always wanted
+const ADDRESSES = 30 // Fewer addresses than Services, so that a freed address is always in demand.
 const POOL = {
   apiVersion: 'metallb.io/v1beta1',
   kind: 'IPAddressPool',
@@ -23,7 +24,7 @@ const POOL = {
   spec: { addresses: [`192.0.2.1-192.0.2.${ADDRESSES}`] },
 }
 
-/** A linear congruential generator: the same story for the same seed. */
+/** Returns a seeded linear congruential generator, so that the same seed gives the same operations. */
 function dice(seed: number): (sides: number) => number {
   let state = seed
   return (sides) => {
@@ -32,7 +33,7 @@ function dice(seed: number): (sides: number) => number {
   }
 }
 
-/** What the files say: Service → address. */
+/** Returns each Service's address according to the status files. */
 function holdings(directory: string): Map<string, string> {
   const folder = join(directory, '.status/services')
   const held = new Map<string, string>()
@@ -46,17 +47,17 @@ function holdings(directory: string): Map<string, string> {
 
 function assertSound(held: ReadonlyMap<string, string>, when: string): void {
   const ips = [...held.values()]
-  assert.equal(new Set(ips).size, ips.length, `${when}: an address is held twice: ${JSON.stringify([...held])}`)
-  for (const ip of ips) assert.ok(Number(ip.split('.')[3]) <= ADDRESSES, `${when}: ${ip} is not of the pool`)
+  assert.equal(new Set(ips).size, ips.length, `${when}: an address is assigned twice: ${JSON.stringify([...held])}`)
+  for (const ip of ips) assert.ok(Number(ip.split('.')[3]) <= ADDRESSES, `${when}: ${ip} is outside the pool`)
 }
 
-test(`${KILLS} kills of the controller at random moments: nothing lost, nothing doubled`, async (context) => {
+test(`the controller loses and duplicates no address over ${KILLS} kills at random moments`, async (context) => {
   const seed = Date.now() % 1_000_000
   context.diagnostic(`seed ${seed}`)
   const roll = dice(seed)
   const directory = mkdtempSync(join(tmpdir(), 'metallb-kill-'))
   const present = new Set<string>()
-  /** What was held at the last kill by Services that were there ever since. */
+  /** Addresses at the last kill of the Services that have existed continuously since. */
   let known = new Map<string, string>()
   const write = (name: string) => {
     const spec = { type: 'LoadBalancer', ports: [{ port: 1 + roll(1000) }] }
@@ -67,7 +68,7 @@ test(`${KILLS} kills of the controller at random moments: nothing lost, nothing 
   const remove = (name: string) => {
     rmSync(join(directory, `${name}.json`), { force: true })
     present.delete(name)
-    known.delete(name) // whoever comes back under this name is another one
+    known.delete(name) // A Service that is recreated under this name is a new one.
   }
   try {
     writeFileSync(join(directory, 'pool.json'), JSON.stringify(POOL))
@@ -75,7 +76,7 @@ test(`${KILLS} kills of the controller at random moments: nothing lost, nothing 
     for (let kill = 1; kill <= KILLS; kill++) {
       const daemon = new Daemon([METALLB, 'controller', '--manifests', directory])
       const gone = once(daemon.child, 'close')
-      // Some are killed while they start, some while they work.
+      // Some controllers are killed during startup and some while reconciling.
       if (roll(3) > 0) await daemon.ready
       for (let change = roll(12); change > 0; change--) {
         const name = `s${roll(SERVICES)}`
@@ -98,11 +99,11 @@ test(`${KILLS} kills of the controller at random moments: nothing lost, nothing 
     assert.equal(await last.stop(), 0, last.output)
     const held = holdings(directory)
     assertSound(held, 'at the end')
-    assert.equal(held.size, Math.min(present.size, ADDRESSES), 'every Service that there is room for has an address')
+    assert.equal(held.size, Math.min(present.size, ADDRESSES), 'Services get addresses until the pool is exhausted')
     assert.deepEqual(
       [...held.keys()].filter((name) => !present.has(name)),
       [],
-      'nothing is held for what is gone',
+      'no deleted Service keeps an address',
     )
   } finally {
     rmSync(directory, { recursive: true })

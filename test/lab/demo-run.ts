@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A demo as a user runs it: its process, what it prints, and whether anything of it stays. */
+/** Runs a demo as a user would, captures its output, and checks that it leaves nothing behind. */
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -18,7 +18,7 @@ export class DemoRun {
   readonly child: ChildProcess
   output = ''
 
-  /** Starts a script of the project; `wrapper` is a command that is to run it. */
+  /** Starts a script given relative to the project root. `wrapper` is an optional command prefix to run it with. */
   constructor(script: string, args: readonly string[] = [], { wrapper = [], env = process.env }: Surroundings = {}) {
     const [program = '', ...rest] = [...wrapper, process.execPath, join(ROOT, script), ...args]
     this.child = spawn(program, rest, { env, stdio: ['ignore', 'pipe', 'pipe'] })
@@ -31,7 +31,7 @@ export class DemoRun {
     return join(tmpdir(), `metallb-lab-${this.child.pid}`)
   }
 
-  /** Its exit code, null when a signal ended it. */
+  /** Waits for the demo to exit and returns its exit code, or null if a signal ended it. */
   async ended(): Promise<number | null> {
     if (this.child.exitCode === null && this.child.signalCode === null) await once(this.child, 'close')
     running.delete(this.child)
@@ -40,13 +40,13 @@ export class DemoRun {
 
   async said(words: string): Promise<void> {
     await eventually(
-      `the demo says "${words}"`,
+      `the demo prints "${words}"`,
       () => this.output.includes(words),
       () => this.output,
     )
   }
 
-  /** Processes of its sandbox that still live: all of them inherit the name of its directory. */
+  /** Returns the PIDs of the sandbox's live processes, which all inherit its directory name in their environment. */
   processes(): string[] {
     const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name))
     return pids.filter((pid) => readOrNothing(`/proc/${pid}/environ`).includes(`${this.directory}\0`))
@@ -70,7 +70,7 @@ function namespaceNames(): string[] {
   return existsSync('/run/netns') ? readdirSync('/run/netns') : []
 }
 
-/** A process may end while we look at it. */
+/** Returns a file's content, or an empty string on error, because a process may exit while /proc is being read. */
 function readOrNothing(file: string): string {
   try {
     return readFileSync(file, 'utf8')
@@ -79,13 +79,13 @@ function readOrNothing(file: string): string {
   }
 }
 
-/** Resolves when it holds; throws after 40 s with `detail`. */
+/** Resolves when the condition holds. Throws after 40 s, including `detail` in the message. */
 export async function eventually(what: string, holds: () => boolean, detail = (): string => ''): Promise<void> {
   for (const deadline = performance.now() + 40_000; !holds(); await sleep(10))
-    assert.ok(performance.now() < deadline, `not in 40 s: ${what}\n${detail()}`)
+    assert.ok(performance.now() < deadline, `timed out after 40 s waiting until ${what}\n${detail()}`)
 }
 
-/** The outcome of each step in the table that a demo prints, by name. */
+/** Returns each step's name and its result in the table that the demo prints. */
 export function outcomesOf<Scene>(story: readonly Step<Scene>[], output: string): [string, string | undefined][] {
   const lines = output.split('\n')
   return story.map(({ name }) => [
@@ -94,7 +94,10 @@ export function outcomesOf<Scene>(story: readonly Step<Scene>[], output: string)
   ])
 }
 
-/** Runs the demo with a component off: it must fail at this step, with this sentence, and leave nothing behind. */
+/**
+ * Runs the demo with a component disabled. Asserts that it fails at the given step with the given message and leaves
+ * nothing behind.
+ */
 export async function assertBroken<Scene>(
   story: readonly Step<Scene>[],
   component: string,

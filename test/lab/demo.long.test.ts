@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `make demo` where a component is off: it fails, and names the component. Ctrl-C while routers run. */
+/**
+ * Tests that `make demo` fails and names the component when one is disabled, and that Ctrl-C works while routers run.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { STORY } from '../../lab/story.ts'
@@ -28,15 +30,15 @@ const BROKEN: [string, string, RegExp][] = [
   ],
 ]
 for (const [component, step, sentence] of BROKEN) {
-  test(`with the ${component} off the demo fails at "${step}" and names it`, async () => {
+  test(`with the ${component} disabled, the demo fails at "${step}" and names the component`, async () => {
     await assertBroken(STORY, component, step, sentence)
   })
 }
 
-test('Ctrl-C while routers run stops everything and removes the files', async () => {
+test("Ctrl-C stops the demo's routers and removes its files", async () => {
   const demo = new DemoRun('lab/demo.ts')
   await demo.said('BGP is Established')
-  assert.notDeepEqual(demo.processes(), [], 'there is something to stop')
+  assert.notDeepEqual(demo.processes(), [], 'the demo has running processes')
   demo.child.kill('SIGINT')
   assert.equal(await demo.ended(), 130, demo.output)
   demo.assertGone()

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `make demo` as a user runs it: it passes, and whatever ends it, nothing of it stays. Needs what the demo needs, and fails where the demo does.
+ * Tests `make demo` as a user runs it: it passes, and leaves nothing behind however it ends. These tests have the same
+ * prerequisites as the demo.
  */
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
@@ -11,7 +12,10 @@ import { STORY, STORY_WITHOUT_ROOT } from '../../lab/story.ts'
 import { DemoRun, eventually, outcomesOf, type Surroundings } from './demo-run.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-/** Root without the right to make namespaces: what an ordinary user has, and it may read the checkout. */
+/**
+ * Runs as root without the capability to create namespaces. That matches an ordinary user but can still read the
+ * checkout.
+ */
 const WITHOUT_RIGHTS = ['setpriv', '--bounding-set', '-all,+setfcap', '--inh-caps', '-all']
 const NO_MORE_NAMESPACES = [
   'unshare',
@@ -28,7 +32,7 @@ const start = (...launch: Launch) => new DemoRun('lab/demo.ts', ...launch)
 const outcomes = (output: string) => outcomesOf(STORY, output)
 const ALL_OK = STORY.map(({ name }) => [name, 'ok'])
 
-test('the demo passes, stays for lab/enter with --keep, and ends with Ctrl-C, which is then a success', async () => {
+test('the demo passes, stays up for inspection with --keep, and exits with 0 on Ctrl-C', async () => {
   const startMs = performance.now()
   const demo = start(['--keep'])
   await demo.said('It keeps running until Ctrl-C')
@@ -42,7 +46,7 @@ test('the demo passes, stays for lab/enter with --keep, and ends with Ctrl-C, wh
   demo.assertGone()
 })
 
-test('the demo passes with BIRD for a router, without the rights of root, in a user namespace', async () => {
+test('the demo passes without root privileges, in a user namespace with BIRD as the router', async () => {
   const demo = start([], { wrapper: WITHOUT_RIGHTS })
   assert.equal(await demo.ended(), 0, demo.output)
   assert.deepEqual(
@@ -54,13 +58,13 @@ test('the demo passes with BIRD for a router, without the rights of root, in a u
   demo.assertGone()
 })
 
-test('killed with SIGKILL it takes its processes along, and the next run removes its files', async () => {
+test('SIGKILL of the demo also kills its processes, and the next run removes its files', async () => {
   const killed = start([])
   await killed.said('are ready')
   killed.child.kill('SIGKILL')
   assert.equal(await killed.ended(), null)
   await eventually('its processes are gone', () => killed.processes().length === 0)
-  assert.ok(existsSync(killed.directory), 'nobody was left to remove the files')
+  assert.ok(existsSync(killed.directory), 'the killed demo could not remove its files')
   const next = start([])
   await next.said('a switch')
   next.child.kill('SIGTERM')
@@ -71,20 +75,20 @@ test('killed with SIGKILL it takes its processes along, and the next run removes
 
 const REFUSALS: [string, Launch, number, RegExp][] = [
   [
-    'where no namespaces can be made, it says how to allow them',
+    'the demo explains what to do if it cannot create namespaces',
     [[], { wrapper: [...NO_MORE_NAMESPACES, ...WITHOUT_RIGHTS] }],
     1,
     /lets us make none\. Run it as root/,
   ],
   [
-    'where programs are missing, it names their packages',
+    'the demo names the packages of missing tools',
     [[], { env: { ...process.env, PATH: '/nonexistent' } }],
     1,
     /apt-get install util-linux mount\n/,
   ],
-  ['an unknown option is answered with the usage', [['--brake', 'controller']], 2, /^usage: demo \[--keep\]/],
+  ['the demo prints its usage for an unknown option', [['--brake', 'controller']], 2, /^usage: demo \[--keep\]/],
   [
-    'an unknown component is answered with those there are',
+    'the demo lists the valid components for an unknown --break value',
     [['--break', 'network']],
     2,
     /controller\|responder\|forwarding\|sessions/,
@@ -95,7 +99,7 @@ for (const [name, launch, code, sentence] of REFUSALS) {
     const demo = start(...launch)
     assert.equal(await demo.ended(), code)
     assert.match(demo.output, sentence)
-    assert.doesNotMatch(demo.output, /\n {4}at /, 'a stack trace')
+    assert.doesNotMatch(demo.output, /\n {4}at /, 'the output contains a stack trace')
     demo.assertGone()
   })
 }

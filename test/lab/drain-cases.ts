@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A node is drained and taken back while a client makes 100 requests a second, each on a new connection: none is lost,
- * on Layer 2 and by three routers. Run by drain.long.test.ts.
+ * Drains and undrains a node while a client makes 100 requests a second, each on a new connection. No request may be
+ * lost, with layer 2 or with three BGP routers. drain.long.test.ts runs this file.
  */
 import assert from 'node:assert/strict'
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
@@ -18,16 +18,17 @@ import { describeVisits, Visits } from '../../lab/visits.ts'
 import { sleep } from './wire-namespace.ts'
 
 const EVERY_MS = 10
-/** For 3 s both nodes answer, and then only one. */
+/** Both nodes announce the address for 3 s, and then only one does. */
 const HANDOVER_MS = 5_000
 
 const directory = sandboxDirectory()
 assert(directory, 'this file is run by drain.long.test.ts, in a sandbox')
 await settleIn()
-process.channel?.unref() // the launcher may wait for us, not we for it
+// The launcher may wait for this process, but the IPC channel must not keep this process alive.
+process.channel?.unref()
 const stage = await buildStage(directory)
 
-/** The Nodes of an example, of which one is drained. */
+/** Applies an example's Node manifests, optionally marking one node as drained. */
 function applyMachines(example: string, drained: string | null): void {
   const text = readFileSync(join(example, 'machines.yaml'), 'utf8')
   const file = join(stage.directory, 'machines.yaml')
@@ -37,12 +38,12 @@ function applyMachines(example: string, drained: string | null): void {
 
 async function noneIsLost(visits: Visits, context: TestContext): Promise<void> {
   const outcome = await visits.stop()
-  context.diagnostic(`${describeVisits(outcome)}; the longest time between two answers: ${outcome.gapMs} ms`)
+  context.diagnostic(`${describeVisits(outcome)}; longest gap between two responses: ${outcome.gapMs} ms`)
   assert.ok(outcome.asked >= 300, `${outcome.asked} requests`)
   assert.equal(outcome.lost, 0, outcome.reason)
 }
 
-test('Layer 2: the node that answers is drained, and taken back', async (context) => {
+test('draining and undraining the layer 2 owner loses no request', async (context) => {
   for (const file of ['pool.yaml', 'deployment.yaml', 'service.yaml']) apply(join(BASICS, file), stage.manifests)
   const address = await addressOf(stage, 'nginx-service')
   const ownerNow = async () => nodeOf(stage, await answererOf(stage, address))
@@ -58,7 +59,7 @@ test('Layer 2: the node that answers is drained, and taken back', async (context
   await noneIsLost(visits, context)
 })
 
-test('BGP: one of three nodes is drained, and taken back', async (context) => {
+test('draining and undraining one of three BGP nodes loses no request', async (context) => {
   const { uplinks, client, nodes, manifests } = stage
   await startUplinks(uplinks, client)
   for (const file of globSync('*.yaml', { cwd: ROUTERS })) apply(join(ROUTERS, file), manifests)

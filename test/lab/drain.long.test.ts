@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from './failover-sandbox.ts'
 
-test('a drained node hands over, and no request is lost (drain-cases.ts, in a sandbox)', async (context) => {
+test('a drained node hands over its addresses without losing a request', async (context) => {
   const said = await runScript(['--test-force-exit', join(import.meta.dirname, 'drain-cases.ts')])
   for (const line of said.matchAll(/\d+ requests, .*/g)) context.diagnostic(line[0])
 })

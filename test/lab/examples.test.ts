@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Every example directory has the outcome that it promises, and so has the form that guides print where it differs:
- * that one is made from the example by undoing the one named correction.
+ * Checks that every directory in examples/ has its documented result. Where published guides print a different form of
+ * an example, that form is derived by undoing the one named correction, and is checked too.
  */
 import assert from 'node:assert/strict'
 import { globSync, readdirSync, readFileSync } from 'node:fs'
@@ -17,7 +17,7 @@ function file(path: string): string {
 
 const tried = new Set<string>()
 
-/** All manifests of a directory, in the order of their names. */
+/** Returns all manifests of an example directory, ordered by file name. */
 function all(directory: string): string[] {
   tried.add(directory)
   const names = globSync('*.yaml', { cwd: join(EXAMPLES, directory) }).toSorted()
@@ -32,7 +32,7 @@ function replaced(text: string, before: string, now: string): string {
 
 const BASICS_WITHOUT_POOL = ['deployment', 'machines', 'service'].map((name) => file(`basics/${name}.yaml`))
 const BASICS_WITHOUT_SERVICE = ['deployment', 'machines', 'pool'].map((name) => file(`basics/${name}.yaml`))
-/** Of what the example corrects, guides also print these, which work and are warned of. */
+/** Variant that guides also print, with two things that the example corrects. It works but causes a warning. */
 const BGP_DEPRECATED = all('basics-bgp').map((text) => {
   if (!text.includes('kind: BGPPeer')) return text
   const old = replaced(text, 'metallb.io/v1beta2\nkind: BGPPeer', 'metallb.io/v1beta1\nkind: BGPPeer')
@@ -43,7 +43,7 @@ const BGP_AS_PRINTED = BGP_DEPRECATED.map((text) =>
     ? replaced(text, '    - router1\n', '    - router1.example.com\n    - router2.example.com\n')
     : text,
 )
-/** SHA-256 of node-3#192.168.1.240 is the lowest of the three. */
+/** The SHA-256 of "node-3#192.168.1.240" is the lowest of the three nodes. */
 const OWNER = 'node-3'
 
 type Expected = Readonly<{
@@ -61,14 +61,14 @@ const NGINX_AT_240: Expected = {
 const LOCAL_PREF = 'warning localPrefOnEbgp BGPAdvertisement/bgp-advertisement spec.localPref'
 
 const CASES: [string, string[], Expected][] = [
-  ['basics: the first address of the pool, answered by one node', all('basics'), NGINX_AT_240],
+  ["example basics assigns the pool's first address and announces it from one node", all('basics'), NGINX_AT_240],
   [
-    'basics-interface instead of the pool in basics: the same, on eth0',
+    'example basics-interface announces the address on eth0 only',
     [...all('basics-interface'), ...BASICS_WITHOUT_POOL],
     { ...NGINX_AT_240, answers: { 'default/nginx-service': [`${OWNER} 192.168.1.240 eth0`] } },
   ],
   [
-    'basics-interface beside basics: refused, for both hold the same addresses',
+    'examples basics and basics-interface are rejected together because their pools overlap',
     [...all('basics'), ...all('basics-interface')],
     {
       problems: ['error poolOverlap IPAddressPool/layer2-pool spec.addresses[0]'],
@@ -78,21 +78,21 @@ const CASES: [string, string[], Expected][] = [
     },
   ],
   [
-    'basics-health instead of the Service in basics: address and owner as before',
+    'example basics-health keeps the address and owner of basics',
     [...BASICS_WITHOUT_SERVICE, ...all('basics-health')],
     NGINX_AT_240,
   ],
   [
-    'basics-ingress beside basics: its Service gets the next address, the Ingress is not ours',
+    'example basics-ingress gets the next address after basics, and its Ingress is ignored',
     [...all('basics'), ...all('basics-ingress')],
     {
       ...NGINX_AT_240,
       addresses: { ...NGINX_AT_240.addresses, 'ingress-nginx/nginx-ingress': '192.168.1.241' },
-      answers: { ...NGINX_AT_240.answers, 'ingress-nginx/nginx-ingress': [] }, // it has no Pods here
+      answers: { ...NGINX_AT_240.answers, 'ingress-nginx/nginx-ingress': [] }, // It has no Pods here.
     },
   ],
   [
-    'basics-bgp: .0 is the first address; the router hears it with its community',
+    'example basics-bgp assigns the .0 address and advertises it with its community',
     all('basics-bgp'),
     {
       problems: [],
@@ -102,7 +102,7 @@ const CASES: [string, string[], Expected][] = [
     },
   ],
   [
-    'basics-bgp with a localPref for an external peer and the deprecated BGPPeer: the same, and a warning',
+    'example basics-bgp with an eBGP localPref and the deprecated BGPPeer version works with a warning',
     BGP_DEPRECATED,
     {
       problems: [LOCAL_PREF],
@@ -112,7 +112,7 @@ const CASES: [string, string[], Expected][] = [
     },
   ],
   [
-    'basics-bgp with host names in peers, as guides print it: an address, no route, and a warning for each name',
+    'example basics-bgp with host names in peers advertises no route and warns about each name',
     BGP_AS_PRINTED,
     {
       problems: [0, 1].map((index) => `warning unknownPeer BGPAdvertisement/bgp-advertisement spec.peers[${index}]`),
@@ -122,7 +122,7 @@ const CASES: [string, string[], Expected][] = [
     },
   ],
   [
-    'bgp-multi-router: every node tells each router its own of the first address',
+    'example bgp-multi-router advertises the first address from every node to every router',
     all('bgp-multi-router'),
     {
       problems: [],
@@ -134,7 +134,7 @@ const CASES: [string, string[], Expected][] = [
     },
   ],
   [
-    'zones: a node of its zone answers for each address',
+    'example zones announces each address from a node in its zone',
     all('zones'),
     {
       problems: [],
@@ -144,7 +144,7 @@ const CASES: [string, string[], Expected][] = [
     },
   ],
   [
-    'zones-bgp: the nodes of each zone tell the router of their zone',
+    "example zones-bgp advertises from each zone's nodes to that zone's router",
     all('zones-bgp'),
     {
       problems: [],
@@ -156,7 +156,7 @@ const CASES: [string, string[], Expected][] = [
     },
   ],
   [
-    'several-clusters: the Service gets the address of its GlobalService, by BGP only',
+    "example several-clusters assigns the GlobalService's address and advertises it by BGP only",
     all('several-clusters'),
     {
       problems: [],
@@ -166,7 +166,7 @@ const CASES: [string, string[], Expected][] = [
     },
   ],
   [
-    'basics-bgp may stand beside basics: the pools are apart',
+    'examples basics and basics-bgp can be combined because their pools do not overlap',
     [...all('basics'), file('basics-bgp/bgp.yaml')],
     NGINX_AT_240,
   ],
@@ -179,7 +179,7 @@ for (const [name, files, expected] of CASES) {
   })
 }
 
-test('bgp-multi-router: the second router is told a longer path, the inner one a preference', () => {
+test('example bgp-multi-router prepends the AS path for the second router and sets localPref for the iBGP router', () => {
   const told = outcomeOf(...all('bgp-multi-router')).model?.bgpByPool.get('production-pool') ?? []
   const seen = told.map(({ peers, asPrepend, med, localPref }) => [
     [...peers].join(' '),
@@ -192,28 +192,28 @@ test('bgp-multi-router: the second router is told a longer path, the inner one a
   })
 })
 
-test('no example is left out', () => {
+test('every example directory is covered by a test', () => {
   const directories = readdirSync(EXAMPLES, { withFileTypes: true }).filter((entry) => entry.isDirectory())
-  tried.add('helm') // values and installations, which test/build/chart.test.ts renders
-  tried.add('istio') // test/worlds/guide-outputs.test.ts compares its weights
-  tried.add('monitoring') // manifests.test.ts and promtool.test.ts in test/cluster/ use it
-  tried.add('failover-test') // test/cluster/drain-cases.ts runs it
+  tried.add('helm') // test/build/chart.test.ts renders these values and installations.
+  tried.add('istio') // test/worlds/guide-outputs.test.ts compares its weights.
+  tried.add('monitoring') // manifests.test.ts and promtool.test.ts of the API server tests use it.
+  tried.add('failover-test') // test/cluster/drain-cases.ts runs it.
   assert.deepEqual([...tried].toSorted(), directories.map(({ name }) => name).toSorted())
 })
 
-test('an overlap is reported with both pools and what they both hold', () => {
+test("a pool overlap is reported with the other pool's name and the shared address", () => {
   const [problem] = outcomeOf(...all('basics'), ...all('basics-interface')).problems
   assert.match(problem?.message ?? '', /first-pool/)
   assert.match(problem?.message ?? '', /192\.168\.1\.240/)
 })
 
-test('an unknown peer is reported with the peers there are', () => {
+test('an unknown peer is reported with the names of the existing peers', () => {
   const [problem] = outcomeOf(...BGP_AS_PRINTED).problems
   assert.match(problem?.message ?? '', /router1\.example\.com/)
   assert.match(problem?.message ?? '', /\brouter1\b(?!\.)/)
 })
 
-test('the deprecated BGPPeer version is read with its timers and its router ID', () => {
+test('the deprecated BGPPeer version is parsed with its timers and router ID', () => {
   const [peer] = outcomeOf(...BGP_DEPRECATED).model?.peers ?? []
   assert.deepEqual([peer?.myAsn, peer?.remoteAs, peer?.holdMs, peer?.keepaliveMs], [65001, 65000, 30_000, 10_000])
   assert.deepEqual(peer?.routerId, { family: 'ipv4', bits: 0xc0a8010an })

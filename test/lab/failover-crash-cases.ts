@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A speaker ends or stands still: who answers then, after how long, and never two for long. Run by failover.long.test.ts. */
+/**
+ * Tests layer 2 failover when a speaker exits or is suspended: which node takes over, how fast, and that two nodes
+ * never announce for long. failover.long.test.ts runs this file.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monotonicMs } from '../../lab/failover-record.ts'
 import { assertSoleOwner, longestSilenceMs, startRing } from './failover-start.ts'
 import { freeze, sleep } from './wire-namespace.ts'
 
-/** The bound of the bench is 1 s; here twice that, as the machine may be busy. */
+/** Twice the benchmark's threshold of 1 s, because the machine may be loaded. */
 const TAKEN_OVER_MS = 2000
 const ONE_OWNER_MS = 2000
-/** Half of what a crash costs. The bench has the bound, which is 50 ms. */
+/** Half of the outage that a crash causes. The benchmark enforces the real threshold of 50 ms. */
 const HANDED_OVER_MS = 200
 
-test('crash: others answer within a second or two, and it gets its addresses back when it is there again', async () => {
+test('other nodes take over from a crashed speaker within 2 s, and it regains its addresses after a restart', async () => {
   const { scene, prober, owner } = await startRing()
   const crashedMs = monotonicMs()
   scene.speaker('node-1').signal('SIGKILL')
@@ -21,10 +24,10 @@ test('crash: others answer within a second or two, and it gets its addresses bac
   const backMs = monotonicMs()
   await scene.start('node-1')
   await prober.settled(owner)
-  assert.ok(longestSilenceMs(prober, backMs) <= HANDED_OVER_MS, 'the return of the owner costs no answer')
+  assert.ok(longestSilenceMs(prober, backMs) <= HANDED_OVER_MS, 'failback causes no gap in ARP replies')
 })
 
-test('hang: others answer; awake again, it is the one owner within two seconds', async () => {
+test('other nodes take over from a suspended speaker, which is the sole owner again within 2 s of resuming', async () => {
   const { scene, prober, owner } = await startRing()
   const hungMs = monotonicMs()
   await freeze(scene.speaker('node-1').pid)
@@ -38,7 +41,7 @@ test('hang: others answer; awake again, it is the one owner within two seconds',
   await prober.settled(owner)
 })
 
-test('a short hang that nobody noticed: the owner stays, and nobody else answers', async () => {
+test('suspending a speaker for 150 ms causes no failover', async () => {
   const { scene, prober, owner } = await startRing()
   const hungMs = monotonicMs()
   await freeze(scene.speaker('node-1').pid)
@@ -50,7 +53,7 @@ test('a short hang that nobody noticed: the owner stays, and nobody else answers
   for (const ip of prober.ips) assert.deepEqual([...prober.record.claimants(ip, span)], [owner])
 })
 
-test('SIGTERM: others have taken over before it stops', async () => {
+test('a speaker hands over its addresses on SIGTERM before it exits', async () => {
   const { scene, prober, owner } = await startRing()
   const toldMs = monotonicMs()
   scene.speaker('node-1').signal('SIGTERM')
@@ -60,11 +63,11 @@ test('SIGTERM: others have taken over before it stops', async () => {
   await prober.takenOver(owner, toldMs)
   await sleep(1000)
   const silentMs = longestSilenceMs(prober, toldMs)
-  assert.ok(silentMs <= HANDED_OVER_MS, `${silentMs} ms without an answer`)
+  assert.ok(silentMs <= HANDED_OVER_MS, `${silentMs} ms without an ARP reply`)
   await assertSoleOwner(prober, toldMs, ONE_OWNER_MS)
 })
 
-test('rolling restart of all speakers: no address is without an answer for long, and all return', async () => {
+test('a rolling restart of all speakers causes no long ARP gap, and every address returns to its owner', async () => {
   const { scene, prober, owner } = await startRing()
   const beganMs = monotonicMs()
   for (const node of scene.nodes) {
@@ -74,5 +77,5 @@ test('rolling restart of all speakers: no address is without an answer for long,
   }
   await prober.settled(owner)
   const silentMs = longestSilenceMs(prober, beganMs)
-  assert.ok(silentMs <= HANDED_OVER_MS, `${silentMs} ms without an answer`)
+  assert.ok(silentMs <= HANDED_OVER_MS, `${silentMs} ms without an ARP reply`)
 })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The network fails between speakers that are well: a pulled cable, a cut switch. Run by failover.long.test.ts. */
+/**
+ * Tests layer 2 failover when the network fails between healthy speakers: link loss and partitions.
+ * failover.long.test.ts runs this file.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monotonicMs } from '../../lab/failover-record.ts'
@@ -9,7 +12,7 @@ import { sleep } from './wire-namespace.ts'
 const TAKEN_OVER_MS = 2000
 const ONE_OWNER_MS = 2000
 
-test("the owner's cable is pulled and plugged in again: others answer, then the owner alone", async () => {
+test("other nodes take over while the owner's link is down, and it is the sole owner again afterwards", async () => {
   const { scene, prober, owner } = await startRing()
   const pulledMs = monotonicMs()
   await scene.setCable('node-1', 'down')
@@ -23,7 +26,7 @@ test("the owner's cable is pulled and plugged in again: others answer, then the 
   await prober.settled(owner)
 })
 
-test('the switch is cut in two: each side answers for all; joined again, one owner within two seconds', async () => {
+test('both sides of a partition announce every address, and the split brain ends within 2 s of healing', async () => {
   const { scene, prober, owner } = await startRing()
   const beyond = await probe(scene, prober.ips, 'visitor')
   const away = ['node-2', 'node-3', 'visitor']
@@ -44,12 +47,12 @@ test('the switch is cut in two: each side answers for all; joined again, one own
   }
 })
 
-test('the switch is cut for so long that speakers forget each other: they find each other again', async () => {
+test('speakers rejoin after a partition that outlasts the suspicion timeout', async () => {
   const { scene, prober, owner } = await startRing()
   const beyond = await probe(scene, prober.ips, 'visitor')
   const away = ['node-2', 'node-3', 'visitor']
   await scene.cut(away)
-  await sleep(7000) // suspicion, in this ring of three, is over by then
+  await sleep(7000) // The suspicion timeout for three members has expired by then.
   const healedMs = monotonicMs()
   await scene.heal(away)
   await sleep(ONE_OWNER_MS + 1000)
@@ -57,7 +60,7 @@ test('the switch is cut for so long that speakers forget each other: they find e
   await prober.settled(owner)
 })
 
-test('the advertised interface of the owner becomes a bridge port: another node answers, and the log names the bridge', async () => {
+test("another node takes over when the owner's advertised interface becomes a bridge port, and the log names the bridge", async () => {
   const scene = await buildScene({ interfaces: ['eth0'] })
   await scene.startAll({})
   const prober = await probe(scene, scene.addressesOf(['node-1'], 3))

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A client's station that asks for addresses all the time, and the record of what it heard. */
+/**
+ * Test client that continuously sends ARP requests for a set of addresses and records the replies and announcements.
+ */
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -10,7 +12,7 @@ import { until } from '../../lab/wait.ts'
 import { buildTool } from './wire-namespace.ts'
 
 const INTERVAL_US = 5000
-/** A line is read this long after its frame at the latest, unless the machine is very busy. */
+/** Maximum delay between a frame's arrival and the reading of its output line, unless the machine is overloaded. */
 const READ_MS = 50
 
 export class Prober {
@@ -19,7 +21,7 @@ export class Prober {
   readonly #child: ChildProcess
   readonly #ready = Promise.withResolvers<void>()
 
-  /** Begins to ask for each of the addresses every 5 ms. */
+  /** Starts sending an ARP request for each address, every 5 ms by default. */
   constructor(host: Host, ips: readonly string[], intervalUs: number = INTERVAL_US) {
     this.ips = ips
     const command = ['netns', 'exec', host.name, buildTool('test/bench/arp-prober.c'), 'eth0', String(intervalUs)]
@@ -32,12 +34,12 @@ export class Prober {
     })
   }
 
-  /** Resolves when it asks. */
+  /** Resolves once the prober is sending requests. */
   async ready(): Promise<void> {
     await this.#ready.promise
   }
 
-  /** Waits until all its addresses are answered by the node of this MAC, and by nobody else for `quietMs`. */
+  /** Waits until the given MAC address, and no other, has claimed each address during the last `quietMs`. */
   async settled(mac: string, quietMs = 300): Promise<void> {
     const isSettled = (ip: string) => {
       const now = monotonicMs()
@@ -46,28 +48,34 @@ export class Prober {
     }
     await until(
       () => (this.ips.every(isSettled) ? true : undefined),
-      () => `${this.ips.length} addresses are to be answered by ${mac} alone. ${this.#latest()}`,
+      () => `${this.ips.length} addresses should be announced only by ${mac}. ${this.#latest()}`,
       10_000,
     )
   }
 
-  /** Waits until each of its addresses is answered by another than `mac` since a moment; when each was. */
+  /**
+   * Waits until a MAC address other than `mac` has claimed each address since `sinceMs`. Returns the monotonic time of
+   * each takeover.
+   */
   async takeOvers(mac: string, sinceMs: number, patienceMs = 10_000): Promise<readonly number[]> {
     const first = (ip: string) => this.record.firstByAnother(ip, mac, sinceMs)
     await until(
       () => (this.ips.every(first) ? true : undefined),
-      () => `${this.ips.length} addresses are to be answered by another than ${mac}. ${this.#latest()}`,
+      () => `${this.ips.length} addresses should be announced by a node other than ${mac}. ${this.#latest()}`,
       patienceMs,
     )
     return this.ips.map((ip) => first(ip)?.atMs ?? Number.NaN)
   }
 
-  /** The same, and when the last one was. */
+  /**
+   * Waits until a MAC address other than `mac` has claimed each address since `sinceMs`. Returns the monotonic time of
+   * the last takeover.
+   */
   async takenOver(mac: string, sinceMs: number): Promise<number> {
     return Math.max(...(await this.takeOvers(mac, sinceMs)))
   }
 
-  /** What the station has heard by now is in the record when this resolves. */
+  /** Waits until all frames received so far are in the record. */
   async caughtUp(): Promise<void> {
     await new Promise((resolve) => {
       setTimeout(resolve, READ_MS)
@@ -87,6 +95,6 @@ export class Prober {
       const latest = this.record.latestAnswer(ip)
       return `${ip}: ${latest ? `${latest.mac} ${(now - latest.atMs).toFixed(0)} ms ago` : 'nobody'}`
     })
-    return `Last answers: ${lines.join(', ')}`
+    return `Last replies: ${lines.join(', ')}`
   }
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who is in the ring and who answers then: the election, another memberlist, keys. Run by failover.long.test.ts. */
+/**
+ * Tests how memberlist membership determines the layer 2 owner: the election order, a third-party member, and
+ * encryption keys. failover.long.test.ts runs this file.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monotonicMs } from '../../lab/failover-record.ts'
@@ -12,30 +15,30 @@ const SECRET = 'a-secret-of-22-letters'
 
 type Order = Readonly<{ name: string; ip: string; preferred?: string; order: readonly string[] }>
 
-/** Vectors of the election; who is preferred is so by its Node's label. */
+/** Test vectors of the election. The preferred node is selected by a Node label. */
 const ORDERS: readonly Order[] = [
-  { name: 'by digest', ip: '10.0.0.1', order: ['node-b', 'node-a', 'node-c'] },
-  { name: 'by digest, another address', ip: '10.0.0.2', order: ['node-b', 'node-c', 'node-a'] },
+  { name: 'hash order', ip: '10.0.0.1', order: ['node-b', 'node-a', 'node-c'] },
+  { name: 'hash order of another address', ip: '10.0.0.2', order: ['node-b', 'node-c', 'node-a'] },
   { name: 'preferred', ip: '10.20.30.1', preferred: 'edge-a', order: ['edge-a', 'edge-b', 'worker-a', 'worker-b'] },
 ]
 
 for (const { name, ip, preferred, order } of ORDERS) {
-  test(`one crash after another, the next in the order answers: ${name}`, async () => {
+  test(`after each crash, the next node in the election order takes over (${name})`, async () => {
     const nodes = order.toSorted()
     const scene = await buildScene({ nodes, addresses: [ip], ...(preferred !== undefined && { preferred }) })
     await scene.startAll()
     const prober = await probe(scene, [ip])
     for (const node of order) {
       await prober.settled(scene.macOf(node))
-      await sleep(1000) // the others are watching by then
+      await sleep(1000) // By then the other speakers have their BFD mesh sessions up.
       scene.speaker(node).signal('SIGKILL')
     }
   })
 }
 
 for (const secret of ['', SECRET]) {
-  const how = secret === '' ? 'not encrypted' : 'encrypted'
-  test(`another memberlist in the ring, ${how}: it is a speaker like others, and sees ours fail as we see it`, async () => {
+  const how = secret === '' ? 'unencrypted' : 'encrypted'
+  test(`a serf agent takes part in the election like a speaker, and each side detects the other's failure (${how})`, async () => {
     const scene = await buildScene({ launcher: LAUNCHER_FOR_SERF })
     const serf = new Serf(scene, 'node-3', secret === '' ? undefined : ringKey(Buffer.from(secret)))
     await serf.program.said('agent: Serf agent starting')
@@ -49,7 +52,7 @@ for (const secret of ['', SECRET]) {
     const joinedMs = monotonicMs()
     await sleep(1000)
     for (const ip of theirs.ips)
-      assert.deepEqual(theirs.record.of(ip, joinedMs), [], 'serf owns it, and answers nobody')
+      assert.deepEqual(theirs.record.of(ip, joinedMs), [], 'serf owns the address, so no node replies for it')
 
     const crashedMs = monotonicMs()
     scene.speaker('node-1').signal('SIGKILL')
@@ -62,7 +65,7 @@ for (const secret of ['', SECRET]) {
   })
 }
 
-test('encrypted: who has another key is in no ring but its own', async () => {
+test('a speaker with a different gossip key forms a memberlist of its own', async () => {
   const scene = await buildScene()
   const [ours, another] = [secretDirectory(SECRET), secretDirectory('another-secret')]
   await Promise.all([
@@ -77,6 +80,10 @@ test('encrypted: who has another key is in no ring but its own', async () => {
   await prober.caughtUp()
   for (const ip of prober.ips) {
     const owners = prober.record.claimants(ip, { fromMs, toMs: monotonicMs() })
-    assert.deepEqual([...owners].toSorted(), [scene.macOf('node-2'), scene.macOf('node-3')], 'the first of each ring')
+    assert.deepEqual(
+      [...owners].toSorted(),
+      [scene.macOf('node-2'), scene.macOf('node-3')],
+      'the winner of each memberlist announces the address',
+    )
   }
 })

@@ -1,19 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs a script in a sandbox of the lab: `node failover-sandbox.ts SCRIPT [ARGUMENT...]`. It is a process of its own,
- * because a sandbox and its files are named after the process that owns them.
+ * Runs a script in a network sandbox. Usage: `node run-script-in-sandbox.ts SCRIPT [ARGUMENT...]`. The launcher is a
+ * separate process, because a sandbox and its files are named after the process that owns them.
  */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { runInSandbox } from '../../lab/sandbox.ts'
 import { verdictOn } from './wire-namespace.ts'
 
-/** Just below Node's limit for a test, so that the output says what was running. */
+/** Just below Node's test timeout, so that the error can include the script's output. */
 const LIMIT_MS = 290_000
 
-/** The sandbox ends when this process does. Resolves to what the script printed; throws with it where the script fails or is not done in time. */
+/**
+ * Runs a Node script in a new sandbox and returns its stdout. Throws with the script's output if it fails or times out.
+ * The sandbox is destroyed when this process exits.
+ */
 export async function runScript(command: readonly string[], timeoutMs = LIMIT_MS): Promise<string> {
-  const { NODE_TEST_CONTEXT: _, ...env } = process.env // else the inner run reports to the outer, in its own format
+  // Otherwise the inner test run would report to the outer one in Node's internal format.
+  const { NODE_TEST_CONTEXT: _, ...env } = process.env
   const options = { env, timeout: timeoutMs, maxBuffer: 1 << 26 }
   try {
     const launcher = ['--pdeathsig', 'TERM', process.execPath, import.meta.filename, ...command]

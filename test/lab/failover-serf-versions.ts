@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Loaded before a speaker that is to meet serf (`node --import`). MetalLB's members, and ours, announce version 0 of the
- * part above memberlist; serf announces 2 to 5, and memberlist takes nobody who lacks the versions of the others. So
- * here, and nowhere else, a speaker announces serf's.
+ * Module hook, loaded with `node --import`, that lets a speaker join a serf agent. MetalLB and this project advertise
+ * delegate protocol version 0, serf advertises 2 to 5, and memberlist rejects members with incompatible versions. The
+ * hook patches the speaker to advertise serf's versions, in tests only.
  */
 import assert from 'node:assert/strict'
 import { registerHooks } from 'node:module'
@@ -16,7 +16,7 @@ registerHooks({
     if (!url.endsWith('/src/gossip/member.ts')) return loaded
     assert(loaded.source, 'the source is read before it is run')
     const text = typeof loaded.source === 'string' ? loaded.source : new TextDecoder().decode(loaded.source)
-    assert(text.includes(OURS), 'member.ts no longer says its versions in these words')
+    assert(text.includes(OURS), 'member.ts no longer contains the expected version literal')
     return { ...loaded, source: text.replace(OURS, THEIRS) }
   },
 })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A member of the ring that is no speaker of ours: serf's agent, which is hashicorp/memberlist and little else. */
+/**
+ * Runs a serf agent as a third-party member of the speakers' memberlist. serf is a thin layer over
+ * hashicorp/memberlist.
+ */
 import { join } from 'node:path'
 import type { FailoverScene } from '../../lab/failover-scene.ts'
 import type { Program } from '../../lab/program.ts'
@@ -8,7 +11,7 @@ import { until } from '../../lab/wait.ts'
 const ROOT = join(import.meta.dirname, '../..')
 const VERSIONS = join(import.meta.dirname, 'failover-serf-versions.ts')
 
-/** Starts a `metallb` whose member list serf takes part in. */
+/** Command that starts `metallb` with protocol versions that serf accepts. */
 export const LAUNCHER_FOR_SERF: readonly string[] = [process.execPath, '--import', VERSIONS, join(ROOT, 'src/main.ts')]
 
 export class Serf {
@@ -16,7 +19,10 @@ export class Serf {
   readonly #scene: FailoverScene
   readonly #node: string
 
-  /** Starts it under the node's name, alone until a speaker joins it. `key` is the ring's, of 32 bytes. */
+  /**
+   * Starts the agent under the node's name. It stays alone until a speaker joins it. `key` is the 32-byte gossip
+   * encryption key.
+   */
   constructor(scene: FailoverScene, node: string, key?: Uint8Array) {
     this.#scene = scene
     this.#node = node
@@ -26,14 +32,14 @@ export class Serf {
     this.program = scene.startOther(node, `serf-${node}`, command)
   }
 
-  /** What it thinks of the others: `alive`, `failed`, `left`. */
+  /** Returns each member's status as serf sees it: `alive`, `failed` or `left`. */
   async members(): Promise<ReadonlyMap<string, string>> {
     const text = await this.#scene.host(this.#node).run(['serf', 'members', '-format=json'])
     const { members }: { members: { name: string; status: string }[] } = JSON.parse(text)
     return new Map(members.map(({ name, status }) => [name, status]))
   }
 
-  /** Waits until it thinks so of a member. */
+  /** Waits until serf reports the member with the given status. */
   async sees(name: string, status: string, patienceMs: number): Promise<void> {
     let latest: ReadonlyMap<string, string> = new Map()
     await until(

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the cases of failover share: a scene with its speakers and a station that asks, removed after each test. */
+/** Shared setup for the failover tests: a fixture with speakers and an ARP prober, removed after each test. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -17,24 +17,28 @@ afterEach(async () => {
 const directory = sandboxDirectory()
 assert(directory, 'this file is run by failover.long.test.ts, in a sandbox')
 await settleIn()
-process.channel?.unref() // the launcher may wait for us, not we for it
+// The launcher may wait for this process, but the IPC channel must not keep this process alive.
+process.channel?.unref()
 const DIRECTORY = directory
 
-/** A scene whose speakers are yet to be started. */
+/** Builds a failover fixture that is removed after the test. Its speakers are not started. */
 export async function buildScene(plan: Partial<ScenePlan> = {}): Promise<FailoverScene> {
   const scene = await FailoverScene.build({ directory: DIRECTORY, ...plan })
   cleanUps.push(() => scene.dismantle())
   return scene
 }
 
-/** A directory with the ring's key, as a Pod has it mounted; it goes with the sandbox's files. */
+/**
+ * Writes the gossip key to a new directory, laid out like a mounted Secret, and returns its path. It is removed with
+ * the sandbox.
+ */
 export function secretDirectory(secret: string): string {
   const secrets = mkdtempSync(join(DIRECTORY, 'secret-'))
   writeFileSync(join(secrets, 'secretkey'), secret)
   return secrets
 }
 
-/** Begins to ask from one of the scene's clients. */
+/** Starts an ARP prober for the addresses on one of the fixture's client hosts. It stops after the test. */
 export async function probe(scene: FailoverScene, ips: readonly string[], client = 'client'): Promise<Prober> {
   const prober = new Prober(scene.host(client), ips)
   cleanUps.push(() => prober.stop())
@@ -42,7 +46,9 @@ export async function probe(scene: FailoverScene, ips: readonly string[], client
   return prober
 }
 
-/** Three speakers in a ring that has formed, and a station that asks for the addresses of the first. */
+/**
+ * Starts three speakers and an ARP prober for three addresses of node-1, and waits until node-1 is their sole owner.
+ */
 export async function startRing(
   plan: SpeakerPlan = {},
 ): Promise<{ scene: FailoverScene; prober: Prober; owner: string }> {
@@ -53,20 +59,23 @@ export async function startRing(
   return { scene, prober, owner: scene.macOf('node-1') }
 }
 
-/** The longest time since a moment that any of the station's addresses was without an answer. */
+/** Returns the longest time in milliseconds since `fromMs` for which any probed address got no ARP reply. */
 export function longestSilenceMs(prober: Prober, fromMs: number): number {
   const toMs = monotonicMs()
   return Math.max(...prober.ips.map((ip) => prober.record.longestSilenceMs(ip, { fromMs, toMs })))
 }
 
-/** Asserts that all addresses are answered now, and that `withinMs` after a moment only who does so claimed them. */
+/**
+ * Asserts that every address currently gets replies, and that only its current owner has claimed it later than
+ * `withinMs` after `sinceMs`.
+ */
 export async function assertSoleOwner(prober: Prober, sinceMs: number, withinMs: number): Promise<void> {
   await prober.caughtUp()
   const toMs = monotonicMs()
   for (const ip of prober.ips) {
     const latest = prober.record.latestAnswer(ip)
-    assert.ok(latest && toMs - latest.atMs < 1000, `${ip} is not answered`)
+    assert.ok(latest && toMs - latest.atMs < 1000, `${ip} gets no ARP reply`)
     const afterMs = (prober.record.lastDissentMs(ip, { fromMs: sinceMs, toMs }) ?? sinceMs) - sinceMs
-    assert.ok(afterMs <= withinMs, `${ip} was claimed by two for ${afterMs} ms`)
+    assert.ok(afterMs <= withinMs, `${ip} had two owners for ${afterMs} ms`)
   }
 }

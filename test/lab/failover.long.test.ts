@@ -5,7 +5,7 @@ import { runScript } from './failover-sandbox.ts'
 
 for (const what of ['crash', 'network', 'ring']) {
   const file = `failover-${what}-cases.ts`
-  test(`speakers that fail, with real packets (${file}, in a sandbox)`, async () => {
+  test(`layer 2 addresses fail over between real speakers (${file})`, async () => {
     await runScript([join(import.meta.dirname, file)])
   })
 }

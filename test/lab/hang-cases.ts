@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A speaker decides nothing any more while its other threads run on: who answers then. Run by hang.long.test.ts. */
+/**
+ * Tests failover when a speaker's main thread hangs while its native threads keep running. event-loop-hang.long.test.ts
+ * runs this file.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { someAddresses } from '../../lab/failover-objects.ts'
@@ -9,13 +12,13 @@ import { assertSoleOwner, probe, startRing } from './failover-start.ts'
 import { whileHung } from './hang-thread.ts'
 import { sleep } from './wire-namespace.ts'
 
-/** Then nothing is said in its name any more. */
+/** Watchdog timeout, after which the native threads stop sending for the hung speaker. */
 const SILENT_MS = 3000
-/** As after a crash. */
+/** Same limit as for a crash. */
 const TAKEN_OVER_MS = 2000
 const ONE_OWNER_MS = 2000
 
-test('the main thread hangs: others answer for old and new Services; awake again, it is the one owner', async () => {
+test("other nodes announce existing and new Services while a speaker's main thread hangs, until it resumes", async () => {
   const { scene, prober, owner } = await startRing()
   const isOurs = (ip: string) => rankingOf({ candidates: scene.nodes, ads: [], ip })[0] === 'node-1'
   const added = someAddresses(100).slice(scene.addresses.length).filter(isOurs).slice(0, 3)
@@ -38,7 +41,7 @@ test('the main thread hangs: others answer for old and new Services; awake again
   }
 })
 
-test('it hangs for a second and a half, as long work would at worst: the owner stays, and nobody else answers', async () => {
+test('a main thread stall of 1.5 s, the worst case for long work, causes no failover', async () => {
   const { scene, prober, owner } = await startRing()
   const hungMs = monotonicMs()
   await whileHung(scene.speaker('node-1').pid, () => sleep(1500))

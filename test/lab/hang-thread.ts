@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Long work that the event loop waits for, as the other threads of a process see it. */
+/** Simulates a blocked event loop in another process while its other threads keep running. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { buildTool } from './wire-namespace.ts'
 
-/** Stops the main thread of a process, and no other thread, until `meanwhile` is done. */
+/** Suspends only the main thread of a process until `action` completes. */
 export async function whileHung(pid: number, meanwhile: () => Promise<void>): Promise<void> {
   const holder = spawn(buildTool('test/lab/hang-thread.c'), [String(pid)], { stdio: ['pipe', 'pipe', 'inherit'] })
   await once(holder.stdout, 'data')

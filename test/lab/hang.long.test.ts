@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from './failover-sandbox.ts'
 
-test('speakers whose main thread stands still, with real packets (hang-cases.ts, in a sandbox)', async () => {
+test("layer 2 addresses fail over when a speaker's main thread hangs", async () => {
   await runScript([join(import.meta.dirname, 'hang-cases.ts')])
 })

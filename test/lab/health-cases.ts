@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Services that ask for a health check: nothing answers, something does, it stops. Run by health.test.ts. */
+/**
+ * Tests Services with a node health check whose endpoint is absent, appears and disappears. health.test.ts runs this
+ * file.
+ */
 import assert from 'node:assert/strict'
 import { before, suite, test } from 'node:test'
 import { monotonicMs } from '../../lab/failover-record.ts'
@@ -11,13 +14,17 @@ import { HealthScene } from './health-scene.ts'
 const directory = sandboxDirectory()
 assert(directory, 'this file is run by health.test.ts, in a sandbox')
 await settleIn()
-process.channel?.unref() // the launcher may wait for us, not we for it
+// The launcher may wait for this process, but the IPC channel must not keep this process alive.
+process.channel?.unref()
 const DIRECTORY = directory
 
-/** Of the example, and of the Service beside it. */
+/** Health check ports of the example's Service and of the second Service. */
 const [PORT, OTHER_PORT] = [8080, 8081]
 const INTERVAL_MS = 2000
-/** Three bad probes, of which the first comes within an interval; and the same for two good ones. */
+/**
+ * A check fails after three failed probes and passes after two successful ones. The first probe occurs within one
+ * interval.
+ */
 const FALLS = { earliestMs: 2 * INTERVAL_MS - 200, latestMs: 3 * INTERVAL_MS + 2000 }
 const RISES = { earliestMs: INTERVAL_MS - 200, latestMs: 2 * INTERVAL_MS + 2000 }
 const NEVER = 'healthCheckNeverPassed'
@@ -39,7 +46,7 @@ before(async () => {
 
 type Bounds = typeof FALLS
 
-/** Resolves when one node answers alone; asserts that it took as long as probes take. */
+/** Waits until `mac` is the sole owner, and asserts that the takeover time lies within the bounds. */
 async function moves(prober: Prober, mac: string, { earliestMs, latestMs }: Bounds): Promise<void> {
   const fromMs = monotonicMs()
   const answerer = prober.record.latestAnswer(prober.ips[0] ?? '')?.mac ?? ''
@@ -48,15 +55,15 @@ async function moves(prober: Prober, mac: string, { earliestMs, latestMs }: Boun
   await prober.settled(mac)
 }
 
-/** Asserts that an address was answered all the time since a moment. */
+/** Asserts that the addresses got ARP replies without a gap since `fromMs`. */
 async function alwaysAnswered(prober: Prober, fromMs: number): Promise<void> {
   await prober.caughtUp()
   const span = { fromMs, toMs: monotonicMs() - 50 }
   for (const ip of prober.ips) assert.ok(prober.record.longestSilenceMs(ip, span) < 500)
 }
 
-suite('two Services at the same time', { concurrency: 2 }, () => {
-  test('nothing answers anywhere: announced as without the check, and its owner alone says so; then it is answered', async () => {
+suite('health checks of two Services', { concurrency: 2 }, () => {
+  test('a Service whose health check never passed is still announced, and only its owner logs a warning', async () => {
     const [owner, ...others] = scene.orderFor(example)
     assert(owner)
     const prober = await scene.watch(example)
@@ -80,7 +87,7 @@ suite('two Services at the same time', { concurrency: 2 }, () => {
     await prober.stop()
   })
 
-  test('it fails on the leader: the next one answers; passes again: it is back; fails everywhere: as without it', async () => {
+  test("the address moves when the owner's health check fails, and returns when it passes or fails on every node", async () => {
     const [owner, next, last] = scene.orderFor(other)
     assert(owner && next && last)
     const prober = otherProber
@@ -90,7 +97,11 @@ suite('two Services at the same time', { concurrency: 2 }, () => {
     await prober.settled(owner.plan.mac)
     const span = { fromMs: 0, toMs: monotonicMs() }
     const all = prober.record.claimants(other, span)
-    assert.deepEqual([...all], [owner.plan.mac], 'who passes first does not take what others have begun to probe')
+    assert.deepEqual(
+      [...all],
+      [owner.plan.mac],
+      'the first node to pass does not take the address while others are still probing',
+    )
     const fromMs = monotonicMs()
     await scene.hush(owner, OTHER_PORT)
     await moves(prober, next.plan.mac, FALLS)
@@ -99,7 +110,11 @@ suite('two Services at the same time', { concurrency: 2 }, () => {
     await scene.restart(owner)
     await prober.settled(next.plan.mac)
     const claimants = prober.record.claimants(other, { fromMs: restartedMs, toMs: monotonicMs() })
-    assert.deepEqual([...claimants], [next.plan.mac], 'who begins does not take what others are well for')
+    assert.deepEqual(
+      [...claimants],
+      [next.plan.mac],
+      'a restarted speaker does not take the address from a healthy node',
+    )
 
     await scene.answer(owner, OTHER_PORT)
     await moves(prober, owner.plan.mac, RISES)
@@ -112,7 +127,7 @@ suite('two Services at the same time', { concurrency: 2 }, () => {
     await alwaysAnswered(prober, fromMs)
     assert.ok(monotonicMs() - silentMs >= FALLS.earliestMs)
     const warned = scene.stage.nodes.flatMap((node) => scene.logged(node, NEVER).map(({ service }) => service))
-    assert.ok(!warned.includes('default/checked'), 'it did pass once')
+    assert.ok(!warned.includes('default/checked'), 'a check that has passed before causes no warning')
     await prober.stop()
   })
 })

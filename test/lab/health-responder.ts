@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What health checks ask: `node health-responder.ts ADDRESS PORT [COUNT [mute]]` answers 200 to `GET /` at so many ports from
- * PORT on, or takes connections there and says nothing; and says `ready`.
+ * HTTP server for node health checks. Usage: `node health-responder.ts ADDRESS PORT [COUNT [MODE]]`. It responds with
+ * 200 to `GET /` on COUNT consecutive ports from PORT. If MODE is given, it accepts connections and never responds. It
+ * prints `ready` once it listens.
  */
 import { once } from 'node:events'
 import { createServer } from 'node:http'

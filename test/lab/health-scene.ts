@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The scenery of the demo with the Service of examples/basics-health, and one like it that asks for another port. */
+/**
+ * Fixture for the health check tests: the demo's cluster with the Service of examples/basics-health and copies of it
+ * that check other ports.
+ */
 import assert from 'node:assert/strict'
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -20,24 +23,24 @@ export class HealthScene {
   readonly stage: Stage
   readonly #programs = new Map<string, Program>()
 
-  /** `build` makes one. */
+  /** Use `build` to create an instance. */
   constructor(stage: Stage) {
     this.stage = stage
   }
 
-  /** Controller and speakers run; there is no Service yet. */
+  /** Starts the controller and the speakers with a pool and no Service. */
   static async build(directory: string): Promise<HealthScene> {
     const stage = await buildStage(directory, undefined)
     apply(join(BASICS, 'pool.yaml'), stage.manifests)
     return new HealthScene(stage)
   }
 
-  /** The example as it is. */
+  /** Applies the example's Service unchanged. */
   serveExample(): void {
     apply(HEALTH, this.stage.manifests)
   }
 
-  /** The example's Service under another name, with another port to check, and the same endpoints. */
+  /** Applies a copy of the example's Service with another name and health check port, and the same endpoints. */
   serveAnother(name: string, port: number): void {
     const service = changed(readFileSync(HEALTH, 'utf8'), 'nginx-service', name)
     const own = changed(changed(service, '"8080"', `"${port}"`), /^ +nodePort: .*\n/gm, '')
@@ -49,14 +52,14 @@ export class HealthScene {
     renameSync(incoming, join(this.stage.manifests, `${name}.yaml`))
   }
 
-  /** Nodes in the order in which they would answer for an address. */
+  /** Returns the nodes in their election order for the address. */
   orderFor(ip: string): Host[] {
     const { nodes } = this.stage
     const ranking = rankingOf({ candidates: nodes.map(({ name }) => name), ads: [], ip })
     return ranking.flatMap((name) => nodes.find((node) => node.name === name) ?? [])
   }
 
-  /** Services of a namespace, of which each asks for a port of its own to be checked. */
+  /** Applies one Service per port in the namespace, each with a health check on that port. */
   serveTenant(namespace: string, ports: readonly number[]): void {
     const services = ports.map((port) => {
       const annotations = { 'metallb.io/healthCheckNodePort': String(port) }
@@ -70,8 +73,8 @@ export class HealthScene {
   }
 
   /**
-   * Lets a port of the node's own address be answered, or `count` from this one on; resolves when it is. `mute`: connections
-   * are taken, and nothing is said.
+   * Starts a health check responder on the node's address, on `count` consecutive ports from `port`, and waits until it
+   * listens. Optionally it accepts connections without ever responding.
    */
   async answer(node: Host, port: number, { count = 1, mute = false } = {}): Promise<void> {
     const name = `responder-${port}-${node.name}`
@@ -82,7 +85,7 @@ export class HealthScene {
     await responder.said('ready', READY_MS)
   }
 
-  /** Ends the one that answers there; resolves when nobody does. */
+  /** Kills the responder on the node and port, and waits until it has exited. */
   async hush(node: Host, port: number): Promise<void> {
     const responder = this.#programs.get(`responder-${port}-${node.name}`)
     assert(responder)
@@ -96,7 +99,7 @@ export class HealthScene {
     return speaker
   }
 
-  /** Ends the node's speaker as a Pod is ended, and starts the next; resolves when it answers for what is its own. */
+  /** Stops the node's speaker with SIGTERM, starts a new one, and waits until it is ready. */
   async restart(node: Host): Promise<void> {
     this.speaker(node).signal('SIGTERM')
     await this.speaker(node).ended()
@@ -107,13 +110,13 @@ export class HealthScene {
     await new Program({ name: `again-${node.name}`, host: node, command }, directory).said('"msg":"ready"', READY_MS)
   }
 
-  /** What the node's first speaker has logged as this event. */
+  /** Returns the log entries with the given event from the node's first speaker process. */
   logged(node: Host, event: string): Readonly<Record<string, unknown>>[] {
     const lines = (readText(join(this.stage.directory, `speaker-${node.name}.log`)) ?? '').split('\n')
     return lines.flatMap((line) => (line.includes(`"event":"${event}"`) ? [JSON.parse(line)] : []))
   }
 
-  /** A client that asks for an address all the time. */
+  /** Starts a client that continuously sends ARP requests for the address. */
   async watch(ip: string): Promise<Prober> {
     const prober = new Prober(this.stage.client, [ip], 10_000)
     await prober.ready()
@@ -123,6 +126,6 @@ export class HealthScene {
 
 function changed(text: string, from: string | RegExp, to: string): string {
   const result = text.replaceAll(from, to)
-  assert.notEqual(result, text, `there is no ${String(from)} in it`)
+  assert.notEqual(result, text, `the text does not contain ${String(from)}`)
   return result
 }

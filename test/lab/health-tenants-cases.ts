@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One tenant asks for hundreds of health checks, of which many hang; another one has a single Service. Run by health.long.test.ts. */
+/**
+ * Tests tenant isolation: one namespace requests hundreds of health checks, many of which hang, and another has a
+ * single Service. health.long.test.ts runs this file.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monotonicMs } from '../../lab/failover-record.ts'
@@ -10,15 +13,16 @@ import { HealthScene } from './health-scene.ts'
 const directory = sandboxDirectory()
 assert(directory, 'this file is run by health.long.test.ts, in a sandbox')
 await settleIn()
-process.channel?.unref() // the launcher may wait for us, not we for it
+// The launcher may wait for this process, but the IPC channel must not keep this process alive.
+process.channel?.unref()
 
 const PORT = 8081
-/** Of the greedy tenant: the first ones are answered on one node only, all others hang everywhere. */
+/** Ports of the greedy tenant. The first ones respond on one node only, and the rest hang on every node. */
 const [FIRST, ANSWERED, HANGING] = [20_000, 180, 150]
-/** Three probes at one every 2 s, of which the first comes within an interval; and some time for a busy machine. */
+/** Three probes at 2 s intervals, the first within one interval, plus slack for a loaded machine. */
 const FALLS_MS = 3 * 2000 + 2000
 
-test('330 health checks of one tenant: another one keeps its address, which moves when its own check fails', async () => {
+test("330 health checks in one namespace neither move another namespace's address nor delay its failover", async () => {
   const scene = await HealthScene.build(directory)
   const { nodes } = scene.stage
   await Promise.all(nodes.map((node) => scene.answer(node, PORT)))
@@ -42,7 +46,7 @@ test('330 health checks of one tenant: another one keeps its address, which move
   await scene.speaker(next).said(`${last} fails here`, 2 * FALLS_MS)
   await prober.caughtUp()
   const claimants = prober.record.claimants(ip, { fromMs, toMs: monotonicMs() })
-  assert.deepEqual([...claimants], [owner.plan.mac], 'nothing was wrong with it')
+  assert.deepEqual([...claimants], [owner.plan.mac], "the healthy Service's address did not move")
 
   const hushedMs = monotonicMs()
   await scene.hush(owner, PORT)

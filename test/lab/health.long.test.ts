@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from './failover-sandbox.ts'
 
-test('health checks of one tenant leave those of another alone (health-tenants-cases.ts, in a sandbox)', async () => {
+test('health checks of one namespace do not affect those of another', async () => {
   await runScript(['--test-force-exit', join(import.meta.dirname, 'health-tenants-cases.ts')])
 })

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from './failover-sandbox.ts'
 
-test('health checks decide who answers, with real packets (health-cases.ts, in a sandbox)', async () => {
-  // Programs of the scene run until the sandbox ends.
+test('node health checks determine which speaker announces an address', async () => {
+  // The fixture's processes run until the sandbox ends, so the test runner must be forced to exit.
   await runScript(['--test-force-exit', join(import.meta.dirname, 'health-cases.ts')])
 })

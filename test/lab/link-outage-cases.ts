@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * node-1 loses its carrier while a client keeps opening and using connections, on Layer 2 and BGP. Only connections that
- * began on node-1 may break. Run by link-outage.long.test.ts; the argument is the number of outages of each length.
+ * Takes away node-1's carrier while a client keeps opening and using connections, with layer 2 and BGP. Only
+ * connections that began on node-1 may break. link-outage.long.test.ts runs this file, with the number of outages of
+ * each length as the argument.
  */
 import assert from 'node:assert/strict'
 import { connect, type Socket } from 'node:net'
@@ -28,7 +29,7 @@ import {
 
 const COUNT = Number(process.argv[2] ?? 1)
 const TICK_MS = 100
-/** Covers the time in which a node that has returned used to reset connections. */
+/** Covers the period in which a returning node used to reset connections. */
 const AFTER_RETURN_MS = 2500
 
 type Connection = {
@@ -40,10 +41,13 @@ type Connection = {
   error: string | null
 }
 
-/** Each connection has a port of its own, by which the nodes record it. */
+/** Each connection has a unique source port, by which the nodes record it. */
 let nextPort = 10_000
 
-/** In each tick, opens one connection to each address, and sends a byte on each one that has had its last echo. */
+/**
+ * Traffic generator. On each tick it opens one connection per address and sends a byte on every connection whose last
+ * byte was echoed.
+ */
 class Client {
   readonly connections: Connection[] = []
   readonly #idle = new Set<Socket>()
@@ -119,7 +123,7 @@ async function waitForFailback({ connections }: Client): Promise<void> {
   })
 }
 
-/** Waits until exactly one node answers for the address on the second NIC, and is an expected one. */
+/** Waits until exactly one node replies to ARP for the address on the second NIC, and it is an expected node. */
 async function waitForResponder(what: string, isExpected: (node: number) => boolean): Promise<void> {
   await eventually(what, async () => {
     const responders = await listArpResponders(SECOND_NIC_ADDRESS)
@@ -142,7 +146,7 @@ for (const outageMs of [1000, 10_000]) {
     const [elsewhere, throughNode]: [Connection[], Connection[]] = [[], []]
     let slowestFailbackMs = 0
     for (let round = 0; round < COUNT; round++) {
-      // Each lost BGP session doubles the speaker's pause before the next one (RFC 4271 §8.1.1), up to two minutes.
+      // Each lost BGP session doubles the speaker's reconnect backoff (RFC 4271 §8.1.1), up to two minutes.
       if (outageMs === 10_000 && round > 0) await restartSpeaker(1).then(() => waitForNextHops(NODES.length))
       const rejoinsBefore = countLogEvents(1, 'rejoined')
       const outcome = await runUnderTraffic(async (client) => {
@@ -172,7 +176,7 @@ for (const outageMs of [1000, 10_000]) {
   })
 }
 
-test('a node that cannot rejoin yet gives a new BGP session no route, and answers no ARP request', async (t) => {
+test('a node that has not rejoined the memberlist advertises no BGP route and sends no ARP reply', async (t) => {
   const sessionsBefore = countLogEvents(1, 'sessionUp')
   await setSwitchPort(1, 'down')
   const drop = 'meta l4proto { tcp, udp } th dport { 7946, 7947 } drop'
@@ -190,13 +194,13 @@ test('a node that cannot rejoin yet gives a new BGP session no route, and answer
   assert.deepEqual([throughNode.length, await countNextHops()], [0, NODES.length - 1], readLog(1))
 })
 
-test('with two NICs, an outage of the memberlist link leaves an address of the other NIC with one node', async () => {
+test('with two NICs, an address on the second NIC keeps exactly one owner during a memberlist link outage', async () => {
   await addClientNics()
-  await waitForResponder('only node-1 answers', (node) => node === 1)
+  await waitForResponder('only node-1 replies', (node) => node === 1)
   await setSwitchPort(1, 'down')
-  await waitForResponder('only its successor answers', (node) => node !== 1)
+  await waitForResponder('only its successor replies', (node) => node !== 1)
   await setSwitchPort(1, 'up')
-  await waitForResponder('only node-1 answers again', (node) => node === 1)
+  await waitForResponder('only node-1 replies again', (node) => node === 1)
 })
 
 test('a drained node announces nothing during or after a link outage', async () => {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Four speakers with connection forwarding and a BIRD router, on the network of connections-scene.ts. The router reaches
- * the Layer 2 addresses by ARP and NDP, and spreads the BGP address by ECMP. Each node serves from its own Pod.
+ * Fixture with four speakers that use connection forwarding and a BIRD router, on the network of
+ * conn-forwarding-fixture.ts. The router reaches the layer 2 addresses by ARP and NDP, and spreads the BGP address by
+ * ECMP. Each node serves from its local Pod.
  */
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -27,16 +28,16 @@ const MANIFESTS = join(DIRECTORY, 'manifests')
 const NAMES = NODES.map((node) => `node-${node}`)
 const START_TIMEOUT_MS = 60_000
 
-/** The first address with this prefix for which the election chooses `owner`. */
+/** Returns the first address with the prefix for which the election chooses `owner`. */
 function findAddress(prefix: string, owner: string): string {
   const candidates = Array.from({ length: 100 }, (_, at) => `${prefix}${100 + at}`)
   return candidates.find((ip) => rankingOf({ candidates: NAMES, ads: [], ip })[0] === owner) ?? ''
 }
 
-/** The addresses for which node-1 answers on Layer 2. */
+/** Layer 2 addresses that node-1 announces. */
 export const OWN_ADDRESSES = [findAddress('10.0.0.', 'node-1'), findAddress('fd00::', 'node-1')]
 const L2_ADDRESSES = [...OWN_ADDRESSES, findAddress('10.0.0.', 'node-2')]
-/** The address that node-1 gets in the network of `addClientNics`. */
+/** Address in the subnet of `addClientNics` for which the election chooses node-1. */
 export const SECOND_NIC_ADDRESS = findAddress('10.0.1.', 'node-1')
 const [BGP_ADDRESS] = ADDRESSES
 export const SERVICE_ADDRESSES = [...L2_ADDRESSES, BGP_ADDRESS]
@@ -117,7 +118,10 @@ async function startRouter(): Promise<void> {
   startProgram('bird', inside('router', 'bird', '-f', '-c', file, '-s', join(DIRECTORY, 'bird.sock')))
 }
 
-/** Leads the Layer 2 addresses to the node's Pod, and records the client port of each connection that begins here. */
+/**
+ * Returns nftables rules that DNAT the layer 2 addresses to the node's Pod and record the client port of each
+ * connection that begins on the node.
+ */
 function buildNodeRules(node: number): string {
   return `table inet outage {
     set opened { type inet_service; flags dynamic; }
@@ -147,7 +151,7 @@ export async function restartSpeaker(node: number): Promise<void> {
   await startProgram(name, command).said('"msg":"ready"', START_TIMEOUT_MS)
 }
 
-/** Resolves when all speakers announce, and the router has a next hop for each. */
+/** Starts the router, agents and speakers. Resolves when the router has a next hop for every node. */
 export async function startCluster(): Promise<void> {
   writers = await buildScene()
   mkdirSync(MANIFESTS)
@@ -161,7 +165,10 @@ export async function startCluster(): Promise<void> {
   await eventually('the router has all next hops', async () => (await countNextHops()) === NODES.length)
 }
 
-/** Gives each node a second NIC, on a switch of its own with the network 10.0.1.0/24. Node N has the MAC address 02:00:00:00:01:0N. */
+/**
+ * Gives each node a second NIC on a separate switch with the subnet 10.0.1.0/24. Node N has the MAC address
+ * 02:00:00:00:01:0N.
+ */
 export async function addClientNics(): Promise<void> {
   const cables = NODES.flatMap((node) => [
     `link add client${node} type veth peer name lan address 02:00:00:00:01:0${node} netns node-${node}`,
@@ -215,7 +222,7 @@ export async function setSwitchPort(node: number, state: 'up' | 'down'): Promise
   await run(['ip', '-n', 'router', 'link', 'set', `port${node}0`, state])
 }
 
-/** The client ports of the connections whose SYN has reached the node since `forgetOpenedPorts`. */
+/** Returns the client ports of the connections whose SYN has reached the node since `clearOpenedPorts`. */
 export async function listOpenedPorts(node: number): Promise<ReadonlySet<number>> {
   const [, elements = ''] =
     /elements = \{([^}]*)/.exec(await listed(`node-${node}`, 'set', 'inet', 'outage', 'opened')) ?? []

@@ -3,11 +3,11 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from './failover-sandbox.ts'
 
-/** Outages of each length. `make test-matrix` sets 10. */
+/** Number of outages of each length. `make test-matrix` sets it to 10. */
 const COUNT = Number(process.env['LINK_OUTAGES'] ?? 1)
 const TIMEOUT_MS = 230_000 + COUNT * 60_000
 
-test('link outages break no connection of another node (link-outage-cases.ts, in a sandbox)', {
+test("a node's link outage breaks no connection that another node serves", {
   timeout: TIMEOUT_MS + 10_000,
 }, async (t) => {
   const output = await runScript([join(import.meta.dirname, 'link-outage-cases.ts'), String(COUNT)], TIMEOUT_MS)

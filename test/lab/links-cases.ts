@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What becomes of answers when links change under the responder; links-wire.test.ts runs this file in a namespace. */
+/**
+ * Tests the layer 2 responder and the interface list while interfaces change. responder-links.test.ts runs this file in
+ * a network namespace.
+ */
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -29,7 +32,7 @@ function addressesOf(name: string): string {
 
 const descriptors = () => readdirSync('/proc/self/fd').length
 
-/** `ip -batch` with 500 of these lines, while this thread goes on. */
+/** Runs 500 generated commands through `ip -batch` without blocking this thread. */
 async function batch(line: (i: number) => string): Promise<void> {
   const child = spawn('ip', ['-batch', '-'], { stdio: ['pipe', 'inherit', 'inherit'] })
   child.stdin.end(Array.from({ length: 500 }, (_, i) => line(i)).join(''))
@@ -37,7 +40,7 @@ async function batch(line: (i: number) => string): Promise<void> {
   assert.equal(code, 0)
 }
 
-test('a link that is renamed while up is answered on by its new name, and announced there', async () => {
+test('the responder announces and replies on an interface that is renamed to a configured name while up', async () => {
   const tap = await wire()
   const mac = macOf('near')
   await responder('renamed')
@@ -49,7 +52,7 @@ test('a link that is renamed while up is answered on by its new name, and announ
   await answeredBy(tap)
 })
 
-test('a link that changes its MAC address announces the new one and answers with it', async () => {
+test("the responder announces and replies with an interface's new MAC address", async () => {
   const tap = await wire()
   const before = macOf('near')
   await responder()
@@ -57,10 +60,14 @@ test('a link that changes its MAC address announces the new one and answers with
   ip('link', 'set', 'near', 'address', '02:00:00:00:00:aa')
   assert.ok(await announcedBy(tap, '02:00:00:00:00:aa'))
   await answeredBy(tap, '02:00:00:00:00:aa')
-  assert.equal(await announcedBy(tap, before, 1500), false, 'a round with the old one, a second later')
+  assert.equal(
+    await announcedBy(tap, before, 1500),
+    false,
+    'the next gratuitous ARP round does not use the old MAC address',
+  )
 })
 
-test('a member of a bridge is silent; released, it announces and answers again', async () => {
+test('the responder stops replying on a bridge port and resumes when it leaves the bridge', async () => {
   const tap = await wire()
   await responder('near')
   await answeredBy(tap, macOf('near'))
@@ -73,7 +80,7 @@ test('a member of a bridge is silent; released, it announces and answers again',
   await answeredBy(tap, macOf('near'))
 })
 
-test('a bridge answers for its members, once, with its own MAC address', async () => {
+test("the responder replies once for a bridge and its ports, with the bridge's MAC address", async () => {
   const tap = await wire()
   await responder()
   ip('link', 'add', 'bridge', 'address', '02:00:00:00:00:bb', 'type', 'bridge')
@@ -84,7 +91,7 @@ test('a bridge answers for its members, once, with its own MAC address', async (
   await answeredBy(tap, '02:00:00:00:00:bb')
 })
 
-test('a link set to NOARP is silent; set back, it announces and answers again', async () => {
+test('the responder stops replying on a NOARP interface and resumes when ARP is enabled', async () => {
   const tap = await wire()
   await responder()
   await answeredBy(tap, macOf('near'))
@@ -95,14 +102,14 @@ test('a link set to NOARP is silent; set back, it announces and answers again', 
   await answeredBy(tap, macOf('near'))
 })
 
-test('a link that has its cable back announces again', async () => {
+test('the responder announces again when an interface regains carrier', async () => {
   makeWire('near', 'far')
   afterwards(() => ip('link', 'del', 'far'))
   const first = new Tap('far')
   await first.ready
   await responder()
   await answeredBy(first, macOf('near'))
-  while (await announcedBy(first, macOf('near'), 1500)) continue // the rounds of the start
+  while (await announcedBy(first, macOf('near'), 1500)) continue // Wait out the initial gratuitous ARP rounds.
   await first.close()
   ip('link', 'set', 'far', 'down')
   const links = openLinks()
@@ -115,7 +122,7 @@ test('a link that has its cable back announces again', async () => {
   await answeredBy(tap, macOf('near'))
 })
 
-test('a link that moves to another namespace takes no answers along; back here it answers', async () => {
+test('the responder stops replying on an interface that moves to another namespace and resumes when it returns', async () => {
   const tap = await wire()
   const mac = macOf('near')
   await responder('near')
@@ -131,14 +138,14 @@ test('a link that moves to another namespace takes no answers along; back here i
   await answeredBy(tap, mac)
 })
 
-test('a macvlan answers with its own MAC address, as a VLAN would on the frames that are its own', async () => {
+test("the responder replies on a macvlan with the macvlan's MAC address", async () => {
   const tap = await wire()
   await responder('upper')
   ip('link', 'add', 'upper', 'link', 'near', 'address', '02:00:00:00:00:cc', 'type', 'macvlan', 'mode', 'bridge')
   setUp('upper')
   assert.ok(await announcedBy(tap, '02:00:00:00:00:cc'))
   await answeredBy(tap, '02:00:00:00:00:cc')
-  ip('link', 'set', 'near', 'down') // and with it what stands on it
+  ip('link', 'set', 'near', 'down') // This also takes down the macvlan on top of it.
   ip('link', 'set', 'near', 'up')
   ip('link', 'set', 'upper', 'up')
   await answeredBy(tap, '02:00:00:00:00:cc')
@@ -146,18 +153,18 @@ test('a macvlan answers with its own MAC address, as a VLAN would on the frames 
   await answeredBy(tap)
 })
 
-test('an excluded interface is neither announced on nor answered, not even by name', async () => {
+test('the responder ignores an excluded interface, even if it is configured by name', async () => {
   makeWire('later', 'behind')
   afterwards(() => ip('link', 'del', 'later'))
   const tap = await station('behind')
   for (const interfaces of [[], ['later']]) {
     await responder(...interfaces)
     assert.deepEqual(await answerers(tap), [])
-    assert.deepEqual(await tap.settle(1300), [], 'nor by the second round')
+    assert.deepEqual(await tap.settle(1300), [], 'the second gratuitous ARP round is not sent either')
   }
 })
 
-test('on a directory the file of excluded interfaces counts as it does in a cluster, once it is repaired', async () => {
+test('a speaker on a manifest directory reports a broken excludel2.yaml and applies it once it is fixed', async () => {
   for (const name of ['near', 'hidden']) {
     makeWire(name, `of-${name}`)
     afterwards(() => ip('link', 'del', name))
@@ -175,7 +182,7 @@ test('on a directory the file of excluded interfaces counts as it does in a clus
   afterwards(() => child.kill('SIGKILL'))
   const lines: string[] = []
   createInterface({ input: child.stdout }).on('line', (line) => lines.push(line))
-  await until(() => lines.some((line) => line.includes('"unusableFile"')), 'the speaker to name the file', 20_000)
+  await until(() => lines.some((line) => line.includes('"unusableFile"')), 'the speaker to report the file', 20_000)
   assert.match(lines.join('\n'), /excludel2\.yaml: the regular expression .+ cannot be used/)
   const file = join('/proc', String(child.pid), 'root', 'etc/metallb/excludel2.yaml')
   writeFileSync(file, readFileSync(file, 'utf8').replace('(', ''))
@@ -184,7 +191,7 @@ test('on a directory the file of excluded interfaces counts as it does in a clus
   assert.deepEqual(attached, ['near'])
 })
 
-test('links: a link-local address is told when it is usable, and when it is gone', async () => {
+test('the interface list reports a link-local address once it is usable, and its removal', async () => {
   ip('link', 'add', 'near', 'type', 'veth', 'peer', 'name', 'far')
   afterwards(() => ip('link', 'del', 'near'))
   const links = openLinks()
@@ -195,7 +202,7 @@ test('links: a link-local address is told when it is usable, and when it is gone
   ip('link', 'set', 'near', 'up')
   ip('link', 'set', 'far', 'up')
   await until(() => links.list().find(({ name }) => name === 'near')?.carrier === true, 'near to be up')
-  assert.equal(address(), null, 'the kernel looks for duplicates for a second')
+  assert.equal(address(), null, 'duplicate address detection takes a second')
   await until(() => typeof address() === 'string', 'the link-local address', 10_000)
   assert.match(String(address()), /^fe80::[0-9a-f:]+$/)
   assert.equal(told.at(-1), address())
@@ -204,7 +211,7 @@ test('links: a link-local address is told when it is usable, and when it is gone
   assert.equal(told.at(-1), null)
 })
 
-test('links: an address that another station has is not usable', async () => {
+test('the interface list omits a link-local address that fails duplicate address detection', async () => {
   ip('link', 'add', 'near', 'type', 'veth', 'peer', 'name', 'far')
   afterwards(() => ip('link', 'del', 'near'))
   const links = openLinks()
@@ -220,7 +227,7 @@ test('links: an address that another station has is not usable', async () => {
   await until(() => address() === 'fe80::2', 'the other address')
 })
 
-test('links: every network of a link is read, and of thousands of addresses without one the first', async () => {
+test('the interface list includes every subnet address but only the first 64 host addresses per family', async () => {
   ip('link', 'add', 'near', 'type', 'veth', 'peer', 'name', 'far')
   afterwards(() => ip('link', 'del', 'near'))
   const own = Array.from({ length: 3000 }, (_, i) => `address add 10.${i >> 8}.${i & 255}.1/32 dev near\n`)
@@ -237,7 +244,7 @@ test('links: every network of a link is read, and of thousands of addresses with
   await until(() => near()?.linkLocal !== null, 'the link-local address', 10_000)
 })
 
-test('the kernel says where it reaches a neighbour', () => {
+test("the MAC address of a neighbor is read from the kernel's neighbor table", () => {
   ip('link', 'add', 'near', 'type', 'veth', 'peer', 'name', 'far')
   afterwards(() => ip('link', 'del', 'near'))
   ip('link', 'set', 'near', 'up')
@@ -245,7 +252,7 @@ test('the kernel says where it reaches a neighbour', () => {
   assert.deepEqual(['198.51.100.7', '198.51.100.8'].map(macOfNeighbour), ['02:00:00:00:00:07', null])
 })
 
-test('a hundred links that go at once are let go without a wait for the kernel at each', async () => {
+test('the neighbor fast path detaches 100 interfaces without blocking on each socket close', async () => {
   const lines = Array.from({ length: 100 }, (_, i) => `link add a${i} group 5 up type veth peer name b${i}\n`)
   execFileSync('ip', ['-batch', '-'], { input: lines.join('') })
   afterwards(() => ip('link', 'del', 'group', '5'))
@@ -259,11 +266,11 @@ test('a hundred links that go at once are let go without a wait for the kernel a
   const startedMs = performance.now()
   for (const { index } of attached) reflex.detach({ protocol: 'arp', index })
   const tookMs = performance.now() - startedMs
-  assert.ok(tookMs < 300, `${tookMs} ms`) // a close takes some 10 ms
-  await until(() => descriptors() <= before, 'the last of them to be closed')
+  assert.ok(tookMs < 300, `${tookMs} ms`) // Closing one packet socket takes about 10 ms.
+  await until(() => descriptors() <= before, 'the last socket to be closed')
 })
 
-test('links: a thousand at once are read together, with a pause in between, and none is missed', async () => {
+test('the interface list batches the changes of 1,000 interfaces and misses none', async () => {
   const links = openLinks()
   afterwards(() => links.close())
   const times: number[] = []
@@ -272,9 +279,9 @@ test('links: a thousand at once are read together, with a pause in between, and 
   const working = () => links.list().filter(({ up, carrier }) => up && carrier).length
   await until(() => working() === 1000, 'a thousand links')
   await batch((i) => `link set b${i} down\n`)
-  await until(() => working() === 0, 'the last of them to lose its carrier')
-  ip('link', 'del', 'group', '5') // all in one, while this thread waits
+  await until(() => working() === 0, 'the last link to lose its carrier')
+  ip('link', 'del', 'group', '5') // Deletes all links at once while this thread is blocked.
   await until(() => links.list().every(({ name }) => name === 'lo'), 'all to be gone')
   const gaps = times.slice(1).map((at, i) => at - (times[i] ?? 0))
-  assert.ok(Math.min(...gaps) >= 19, `the shortest of ${gaps.length} pauses took ${Math.min(...gaps)} ms`)
+  assert.ok(Math.min(...gaps) >= 19, `the shortest of ${gaps.length} gaps between updates was ${Math.min(...gaps)} ms`)
 })

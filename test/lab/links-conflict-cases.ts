@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Strangers that claim addresses of ours, with real packets; links-wire.test.ts runs this file in a namespace. */
+/**
+ * Tests address conflict detection with real packets from external hosts that claim Service addresses.
+ * responder-links.test.ts runs this file in a network namespace.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
@@ -27,7 +30,10 @@ const PROBE: NdpFrame = {
   linkLayer: null,
 }
 
-/** Layer 2 as a speaker has it, which announces both addresses for one Service. */
+/**
+ * Sets up a responder and a conflict tracker as the speaker does, announcing an IPv4 and an IPv6 address for one
+ * Service.
+ */
 async function announced({ members = [] }: { members?: readonly string[] } = {}) {
   const tap = await wire()
   enableIpv6('near')
@@ -59,7 +65,7 @@ async function announced({ members = [] }: { members?: readonly string[] } = {})
   return { tap, conflicts, responder, events, counts: () => Object.fromEntries(conflicts.counts()) }
 }
 
-/** Frames with our MAC address, of any kind, within a time. */
+/** Returns how many ARP frames and neighbor advertisements the local MAC address sends within `ms`. */
 async function heardFromUs(tap: Tap, ms: number): Promise<number> {
   const ours = Buffer.from(macOf('near').replaceAll(':', ''), 'hex')
   tap.take()
@@ -68,17 +74,20 @@ async function heardFromUs(tap: Tap, ms: number): Promise<number> {
   return frames.filter((frame) => ours.equals(frame.subarray(6, 12)) && isOfLayer2(frame)).length
 }
 
-/** ARP, or a neighbour advertisement: what the responder sends. The kernel's own IPv6 says other things. */
+/** Returns whether a frame is ARP or a neighbor advertisement, as opposed to the kernel's other IPv6 traffic. */
 function isOfLayer2(frame: Uint8Array): boolean {
   return !('malformed' in decode(frame)) || (frame[12] === 0x86 && frame[13] === 0xdd && frame[54] === 136)
 }
 
-/** How a stranger of this MAC address claims one of the addresses. A probe of duplicate address detection is answered. */
+/**
+ * Ways in which an external host can claim an address, and whether the responder replies, as it does to duplicate
+ * address detection.
+ */
 const CLAIMS: [string, string, (mac: string) => Uint8Array, answered: boolean][] = [
   ['a gratuitous request', VIP, (mac) => encode(gratuitous('request', VIP_NUMBER, mac)), true],
   ['a gratuitous reply', VIP, (mac) => encode(gratuitous('reply', VIP_NUMBER, mac)), false],
   [
-    'an answer to somebody else',
+    'an ARP reply to another host',
     VIP,
     (mac) => encode({ ...gratuitous('reply', VIP_NUMBER, mac), ...TO_ROUTER }),
     false,
@@ -90,10 +99,10 @@ const CLAIMS: [string, string, (mac: string) => Uint8Array, answered: boolean][]
     false,
   ],
   ['a neighbour advertisement', VIP6, (mac) => encodeNdp(unsolicited(VIP6, mac, 'fe80::ff')), false],
-  ['a probe for duplicates', VIP6, (mac) => encodeNdp({ ...PROBE, source: mac }), true],
+  ['a DAD probe', VIP6, (mac) => encodeNdp({ ...PROBE, source: mac }), true],
 ]
 
-test('strangers that go on to claim an address, each in its way and with a new MAC address each time: an event for each address, and counts', async () => {
+test('persistent claims by external hosts raise one event per address and are all counted, even with changing MAC addresses', async () => {
   const { tap, conflicts, events, counts } = await announced()
   let round = 0
   const claimAll = () => {
@@ -101,13 +110,13 @@ test('strangers that go on to claim an address, each in its way and with a new M
     for (const [index, [, , frame]] of CLAIMS.entries()) tap.send(frame(`02:00:00:00:0${round}:f${index}`))
   }
   claimAll()
-  await sleep(1100) // no more than ten a second reach JavaScript
+  await sleep(1100) // At most ten conflicts a second reach JavaScript.
   claimAll()
   await sleep(300)
-  assert.deepEqual([events, counts()], [[], { [VIP]: 0, [VIP6]: 0 }], 'it might be a fail-over')
+  assert.deepEqual([events, counts()], [[], { [VIP]: 0, [VIP6]: 0 }], 'a brief conflict might be a failover')
   await sleep(1100)
   claimAll()
-  await until(() => isDeepStrictEqual(counts(), { [VIP]: 4, [VIP6]: 2 }), 'each of them to count')
+  await until(() => isDeepStrictEqual(counts(), { [VIP]: 4, [VIP6]: 2 }), 'every claim to be counted')
   assert.deepEqual(
     [...conflicts.active()].map(({ ip, mac, interface: link }) => `${ip} ${mac} ${link}`),
     [`${VIP} 02:00:00:00:03:f3 near`, `${VIP6} 02:00:00:00:03:f5 near`],
@@ -119,9 +128,9 @@ test('strangers that go on to claim an address, each in its way and with a new M
   ])
 })
 
-test('while a stranger goes on, we send nothing but answers', async () => {
+test('the responder sends no gratuitous ARP or NDP in response to a persistent conflict', async () => {
   const { tap, responder, events } = await announced()
-  while (await heardFromUs(tap, 1300)) continue // the rounds of the start
+  while (await heardFromUs(tap, 1300)) continue // Wait out the initial gratuitous rounds.
   const gratuitousOf = () => responder.counters().addresses.map(({ gratuitous: sent }) => sent)
   const before = gratuitousOf()
   const frames = CLAIMS.filter(([, , , answered]) => !answered).map(([, , frame]) => frame(STRANGER))
@@ -132,7 +141,7 @@ test('while a stranger goes on, we send nothing but answers', async () => {
   assert.deepEqual(gratuitousOf(), before)
 })
 
-test('a member of the ring is no stranger', async () => {
+test('a claim by a memberlist member is not reported as a conflict', async () => {
   const { tap, conflicts, events, counts } = await announced({ members: [STRANGER] })
   const repeat = setInterval(() => CLAIMS.map(([, , frame]) => tap.send(frame(STRANGER))), 300)
   afterwards(() => clearInterval(repeat))

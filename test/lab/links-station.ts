@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A wire with the responder at one end and a station at the other, for links-cases.ts. */
+/** Fixture for the responder's link tests: a veth pair with the responder at one end and a tap at the other. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -18,19 +18,19 @@ afterEach(async () => {
   for (const cleanUp of cleanUps.splice(0).toReversed()) await cleanUp()
 })
 
-/** Runs after the test, the last one first. */
+/** Registers a cleanup to run after the test. Cleanups run in reverse order. */
 export function afterwards(cleanUp: () => unknown): void {
   cleanUps.push(cleanUp)
 }
 
-/** A pair `near` and `far`, and a station at `far`; the responder leaves that end alone. */
+/** Creates the veth pair `near` and `far` and returns a tap on `far`, which the responder excludes. */
 export async function wire(): Promise<Tap> {
   makeWire('near', 'far')
   afterwards(() => ip('link', 'del', 'far'))
   return await station('far')
 }
 
-/** Starts it on an interface that is up. */
+/** Opens a tap on an interface that is up. It is closed after the test. */
 export async function station(name: string): Promise<Tap> {
   const tap = new Tap(name)
   afterwards(() => tap.close())
@@ -38,7 +38,7 @@ export async function station(name: string): Promise<Tap> {
   return tap
 }
 
-/** Starts a responder that claims VIP on the interfaces named, on all where none is. */
+/** Starts a responder process that claims `VIP` on the named interfaces, or on all if none is named. */
 export async function responder(...interfaces: readonly string[]): Promise<{ lines: string[] }> {
   const child = spawn(process.execPath, [PROGRAM, VIP, ...interfaces], { stdio: ['ignore', 'pipe', 'inherit'] })
   afterwards(() => child.kill('SIGKILL'))
@@ -48,7 +48,7 @@ export async function responder(...interfaces: readonly string[]): Promise<{ lin
   return { lines }
 }
 
-/** Without the kernel's own IPv6 chatter. */
+/** Brings an interface up with IPv6 disabled, so that the kernel sends no packets of its own. */
 export function setUp(name: string): void {
   execFileSync('sysctl', ['-qw', `net.ipv6.conf.${name}.disable_ipv6=1`])
   ip('link', 'set', name, 'up')
@@ -57,7 +57,7 @@ export function setUp(name: string): void {
 const arpOf = (frames: readonly Uint8Array[]): ArpFrame[] =>
   frames.map((frame) => decode(frame)).filter((frame): frame is ArpFrame => !('malformed' in frame))
 
-/** Asks for VIP; the MAC addresses that answer. */
+/** Sends an ARP request for `VIP` and returns the MAC addresses that reply. */
 export async function answerers(tap: Tap): Promise<string[]> {
   tap.take()
   const asked: ArpFrame = {
@@ -74,17 +74,21 @@ export async function answerers(tap: Tap): Promise<string[]> {
   return heard.filter(({ destination }) => destination === STATION).map(({ senderMac }) => senderMac)
 }
 
-/** Waits until exactly these answer. */
+/** Waits until exactly these MAC addresses reply to ARP requests for `VIP`. */
 export async function answeredBy(tap: Tap, ...macs: readonly string[]): Promise<void> {
   const deadline = performance.now() + 5000
   for (;;) {
     const heard = await answerers(tap)
     if (heard.toSorted().join() === macs.toSorted().join()) return
-    if (performance.now() > deadline) throw new Error(`answered by [${heard.join()}] instead of [${macs.join()}]`)
+    if (performance.now() > deadline)
+      throw new Error(`got ARP replies from [${heard.join()}] instead of [${macs.join()}]`)
   }
 }
 
-/** Waits until both kinds of gratuitous frame have come from a MAC address; false after `timeoutMs`. */
+/**
+ * Waits until a gratuitous ARP request and reply have both arrived from the MAC address. Returns false after
+ * `timeoutMs`.
+ */
 export async function announcedBy(tap: Tap, mac: string, timeoutMs = 5000): Promise<boolean> {
   const kinds = new Set<string>()
   for (const deadline = performance.now() + timeoutMs; performance.now() < deadline; ) {
@@ -97,7 +101,7 @@ export async function announcedBy(tap: Tap, mac: string, timeoutMs = 5000): Prom
   return false
 }
 
-/** Another namespace, until the end of the test: the process in it, by whose number it is named. */
+/** Creates a network namespace that lasts until the end of the test. Returns the PID of the process that holds it. */
 export async function otherNamespace(): Promise<string> {
   const [program, args] = inNamespace(['sleep', '60'])
   const client: ChildProcess = spawn(program, args, { stdio: 'ignore' })

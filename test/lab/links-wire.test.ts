@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from './wire-namespace.ts'
 
-test('links that change under the responder (links-cases.ts, in a network namespace)', () =>
+test('the layer 2 responder follows interface changes in a network namespace', () =>
   runTestsInNamespace(join(import.meta.dirname, 'links-cases.ts')))
 
-test('strangers that claim our addresses (links-conflict-cases.ts, in a network namespace)', () =>
+test('the layer 2 responder detects external hosts that claim its addresses', () =>
   runTestsInNamespace(join(import.meta.dirname, 'links-conflict-cases.ts')))

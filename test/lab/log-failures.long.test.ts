@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A daemon whose log cannot be written keeps running, and ends with status 0 when it is told to stop. */
+/** Tests that a daemon whose log cannot be written keeps running, and exits with status 0 on SIGTERM. */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,7 +13,7 @@ const ROOT = join(import.meta.dirname, '../..')
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-log-failures-'))
 after(() => rmSync(scratch, { recursive: true }))
 
-/** Nothing listens on port 1, so the daemons keep logging that the API server does not answer. */
+/** Nothing listens on port 1, so the daemons keep logging that the API server is unreachable. */
 const kubeconfig = join(scratch, 'kubeconfig')
 writeFileSync(
   kubeconfig,

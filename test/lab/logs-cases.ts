@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * An address is given, announced, moves and is withdrawn, and the commands of the guide to troubleshooting show what the
- * guide prints. Run by logs.test.ts.
+ * Checks that the troubleshooting commands print what docs/dev/samples.md shows while an address is allocated,
+ * announced, moved and withdrawn. logs.test.ts runs this file.
  */
 import assert from 'node:assert/strict'
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -15,7 +15,7 @@ import { until } from '../../lab/wait.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const GUIDE = readFileSync(join(ROOT, 'docs/dev/samples.md'), 'utf8')
-/** The Pods that the guide names, by the logs of the lab. */
+/** Pod names in the documentation, keyed by the name of the fixture's log file. */
 const PODS = {
   controller: 'controller-7c9f6d5b4-x2x8k',
   'speaker-node-1': 'speaker-5xk2p',
@@ -27,14 +27,18 @@ const TIME = /\d{4}-\d\d-\d\dT[\d:.]+Z/g
 const directory = sandboxDirectory()
 assert(directory, 'this file is run by logs.test.ts, in a sandbox')
 await settleIn()
-process.channel?.unref() // the launcher may wait for us, not we for it
+// The launcher may wait for this process, but the IPC channel must not keep this process alive.
+process.channel?.unref()
 const stage = await buildStage(directory)
 const tools = join(directory, 'tools')
 mkdirSync(tools)
 writeFileSync(join(tools, 'kubectl'), standIn())
 chmodSync(join(tools, 'kubectl'), 0o755)
 
-/** kubectl where there is no cluster: it prints the logs of Pods one after the other, and starts its plugin. */
+/**
+ * Returns a shell script that stands in for kubectl. It prints the Pods' logs one after another, or runs the kubectl
+ * plugin.
+ */
 function standIn(): string {
   const logs = Object.entries(PODS).map(([log, pod]) => {
     return `  sed 's#^#[pod/${pod}/${log.split('-')[0]}] #' ${join(stage.directory, log)}.log`
@@ -42,13 +46,15 @@ function standIn(): string {
   return `#!/bin/sh\nif [ "$1" = logs ]; then\n${logs.join('\n')}\nelse shift; exec ${ROOT}/bin/kubectl-metallb "$@"; fi\n`
 }
 
-/** What a command of the guide prints now, without times. */
+/** Runs a documented command and returns its output lines with timestamps masked. */
 async function printed(command: string): Promise<readonly string[]> {
   const words = ['env', `PATH=${tools}${delimiter}${process.env['PATH']}`, 'sh', '-c', `${command} || true`]
   return (await run(words)).trimEnd().replaceAll(TIME, 'TIME').split('\n')
 }
 
-/** The block of the guide that begins with this command: the whole command, and what it prints, without times. */
+/**
+ * Returns the full command and the output, with timestamps masked, of the documented block that starts with `start`.
+ */
 function blockOf(start: string): Readonly<{ command: string; output: readonly string[] }> {
   const [, block = ''] = GUIDE.split(`\n$ ${start}`)
   const [text = ''] = block.split('\n```')
@@ -63,11 +69,11 @@ function drain(node: string): void {
   apply(file, stage.manifests)
 }
 
-test('given, announced, moved and withdrawn: as the guide prints it', async () => {
+test("`kubectl metallb logs` shows an address's allocation, announcement, move and withdrawal as documented", async () => {
   const { command, output } = blockOf('kubectl metallb logs')
   const says = async (words: RegExp) => {
     const isSaid = async () => (words.test((await printed(command)).join('\n')) ? true : undefined)
-    await until(isSaid, () => `${command} is to print ${words}`, 20_000)
+    await until(isSaid, () => `${command} should print ${words}`, 20_000)
   }
   for (const file of ['pool.yaml', 'deployment.yaml', 'service.yaml']) apply(join(BASICS, file), stage.manifests)
   await says(/ announcing from node "node-3"/)
@@ -80,15 +86,16 @@ test('given, announced, moved and withdrawn: as the guide prints it', async () =
 })
 
 /**
- * Each Pod says its lines in their order. Two Pods may say theirs within the same millisecond. Without an API server, the
- * address can disappear a moment before its Service.
+ * Groups log lines by Pod, because only each Pod's own order is deterministic: two Pods may log within the same
+ * millisecond. Also normalizes the withdrawal reason, because without an API server the address can disappear just
+ * before its Service.
  */
 function byPod(lines: readonly string[]): ReadonlyMap<string | undefined, readonly string[]> {
   const reasons = lines.map((line) => line.replace(/: \S+ has no address in .*$/, ': the Service was deleted'))
   return Map.groupBy(reasons, (line) => line.split(' ')[1])
 }
 
-test('the same with kubectl alone', async () => {
+test('the documented plain `kubectl logs` command shows the allocation, announcement and withdrawal events', async () => {
   const { command } = blockOf('kubectl logs')
   const lines = await printed(command)
   const events = lines.map((line) => /"event":"(\w+)"/.exec(line)?.[1] ?? '')

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A speaker that cannot reach the others of its ring, though they answer for addresses. Run by lonely.test.ts. */
+/**
+ * Tests the split-brain guard: a speaker that cannot reach the other members, although they still reply to ARP.
+ * isolated-speaker.test.ts runs this file.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monotonicMs } from '../../lab/failover-record.ts'
@@ -9,21 +12,21 @@ import type { Prober } from './failover-prober.ts'
 import { buildScene, probe } from './failover-start.ts'
 import { sleep } from './wire-namespace.ts'
 
-/** The ring is looked for, for 2 s, and then others that answer are waited for, for 10 s. */
+/** The speaker tries to join for 2 s and then defers to the replying nodes for 10 s. */
 const LOOKS_MS = 12_000
-/** What it says when it waits for them. */
+/** Log event that the speaker emits when it defers to other nodes. */
 const WAITS = '"event":"othersAnswer"'
-/** On a busy machine a program takes seconds to start. */
+/** A process takes seconds to start on a loaded machine. */
 const STARTED_MS = 20_000
-/** How long it cannot reach the others, which answer. */
+/** How long the speaker stays isolated while the other nodes reply. */
 const OTHERS_ANSWER_MS = 3000
-/** Ring and watch, from and to everybody. */
+/** Blocks the gossip and BFD mesh ports in both directions. */
 const CUT = `table inet cut {
   chain in { type filter hook input priority 0; meta l4proto { tcp, udp } th dport { 7946, 7947 } drop; }
   chain out { type filter hook output priority 0; meta l4proto { tcp, udp } th dport { 7946, 7947 } drop; }
 }`
 
-/** Two speakers in a ring, and the third node, which cannot reach their ports, about to start its own. */
+/** Starts speakers on node-2 and node-3, and blocks node-1 from their ports. node-1's speaker is not started. */
 async function startCut(): Promise<{ scene: FailoverScene; prober: Prober; lone: string }> {
   const scene = await buildScene()
   await scene.host('node-1').run(['nft', '-f', '-'], CUT)
@@ -33,7 +36,7 @@ async function startCut(): Promise<{ scene: FailoverScene; prober: Prober; lone:
   return { scene, prober, lone: scene.macOf('node-1') }
 }
 
-test('others that it cannot reach answer: it claims nothing of theirs for 10 s, and then it does', async () => {
+test('an isolated speaker defers for 10 s before claiming addresses that other nodes announce', async () => {
   const { scene, prober, lone } = await startCut()
   const startedMs = monotonicMs()
   const speaker = scene.launch('node-1')
@@ -41,7 +44,7 @@ test('others that it cannot reach answer: it claims nothing of theirs for 10 s, 
   const claimsOf = (ip: string) => prober.record.of(ip, startedMs).filter(({ mac }) => mac === lone)
   await until(
     () => prober.ips.every((ip) => claimsOf(ip).length > 0) || undefined,
-    () => `it claims nothing in the end. ${speaker.describe()}`,
+    () => `the speaker never claimed the addresses. ${speaker.describe()}`,
   )
   for (const ip of prober.ips) {
     const tookMs = Math.min(...claimsOf(ip).map(({ atMs }) => atMs)) - startedMs
@@ -49,7 +52,7 @@ test('others that it cannot reach answer: it claims nothing of theirs for 10 s, 
   }
 })
 
-test('others that it cannot reach answer, and then die: it takes over within two seconds', async () => {
+test('an isolated speaker takes over within 2 s when the nodes that it deferred to die', async () => {
   const { scene, prober, lone } = await startCut()
   const startedMs = monotonicMs()
   await scene.launch('node-1').said(WAITS, STARTED_MS)
@@ -59,12 +62,12 @@ test('others that it cannot reach answer, and then die: it takes over within two
   await prober.settled(lone)
   for (const ip of prober.ips) {
     const claim = prober.record.of(ip, startedMs).find(({ mac }) => mac === lone)
-    assert.ok(claim && claim.atMs > diedMs, `${ip} is claimed when its owner is dead, and not before`)
+    assert.ok(claim && claim.atMs > diedMs, `${ip} is claimed only after its owner has died`)
     assert.ok(claim.atMs - diedMs <= 2000, `${ip} was claimed ${claim.atMs - diedMs} ms after its owner died`)
   }
 })
 
-test('others can be reached again: it is in their ring, and each address has had one owner', async () => {
+test('an isolated speaker joins the memberlist once the ports open, without a split brain', async () => {
   const { scene, prober, lone } = await startCut()
   const startedMs = monotonicMs()
   await scene.launch('node-1').said(WAITS, STARTED_MS)
@@ -73,14 +76,14 @@ test('others can be reached again: it is in their ring, and each address has had
   await prober.settled(lone)
   await prober.caughtUp()
   const span = { fromMs: startedMs, toMs: monotonicMs() }
-  // If it claimed them meanwhile, they would have had two owners all that time. A hand-over takes far less, on any machine.
+  // Claiming during the isolation would mean two owners for that whole time. A handover takes far less on any machine.
   for (const ip of prober.ips) {
     const doublyMs = prober.record.doublyOwnedMs(ip, span, 100)
     assert.ok(doublyMs <= OTHERS_ANSWER_MS / 3, `${ip} had two owners for ${doublyMs} ms`)
   }
 })
 
-test('a stranger answers, and no speaker is there: the address is claimed at once', async () => {
+test('an isolated speaker claims an address immediately if only an external host replies for it', async () => {
   const scene = await buildScene()
   const ips = scene.addressesOf(['node-1'], 3)
   const forge = ips.map((ip) => `address add ${ip}/32 dev lo`).join('\n')
@@ -93,7 +96,7 @@ test('a stranger answers, and no speaker is there: the address is claimed at onc
   const isClaimed = (ip: string) => prober.record.of(ip).some(({ mac }) => mac === own)
   await until(
     () => (ips.every(isClaimed) ? true : undefined),
-    () => `it claims nothing. ${speaker.describe()}`,
+    () => `the speaker claimed no address. ${speaker.describe()}`,
   )
   const tookMs = monotonicMs() - joinedMs
   assert.ok(tookMs <= 2000, `${tookMs} ms`)

@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from './failover-sandbox.ts'
 
-test('two speakers with the name of one node, with real packets (namesake-cases.ts, in a sandbox)', async () => {
+test('speakers resolve a conflict between two members with the same node name', async () => {
   await runScript([join(import.meta.dirname, 'namesake-cases.ts')])
 })

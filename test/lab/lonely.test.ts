@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from './failover-sandbox.ts'
 
-test('a speaker that does not reach the others, with real packets (lonely-cases.ts, in a sandbox)', async () => {
+test('a speaker that cannot reach its peers avoids a split brain', async () => {
   await runScript([join(import.meta.dirname, 'lonely-cases.ts')])
 })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Two speakers ask a real link for each other's addresses. Run by look.test.ts. */
+/** Tests two speakers that probe each other's addresses on a real link. l2-probe.test.ts runs this file. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { run } from '../../lab/command.ts'
@@ -11,13 +11,13 @@ const nodes = ['node-1', 'node-2']
 const ownedBy = (node: string) =>
   someAddresses(60).filter((ip) => rankingOf({ candidates: nodes, ads: [], ip })[0] === node)
 
-test('a silent machine, a filter on the switch, kube-proxy without strictARP and a router with proxy ARP are told apart', async () => {
+test('L2 probes distinguish a conflicting host, a switch filter, kube-proxy without strictARP and proxy ARP', async () => {
   const [taken = '', dark = '', healthy = '', bound = ''] = ownedBy('node-1')
   const proxied = ownedBy('node-2').slice(0, 4)
   const scene = await buildLookScene({ nodes, addresses: [healthy, taken, dark, bound, ...proxied] })
   await giveAddresses(scene, 'visitor', [taken])
-  await giveAddresses(scene, 'node-2', [bound]) // as kube-proxy does in IPVS mode
-  // With local routes the kernel answers at once, and only for these addresses.
+  await giveAddresses(scene, 'node-2', [bound]) // kube-proxy does this in IPVS mode.
+  // With local routes, the kernel replies immediately and only for these addresses.
   await scene.host('client').run(['ip', '-batch', '-'], proxied.map((ip) => `route add local ${ip} dev lo`).join('\n'))
   const filter = `chain in { type filter hook ingress device node-1 priority 0; arp saddr ip ${dark} drop; }`
   await run(['nft', '-f', '-'], `table netdev switch { ${filter}; }`)
@@ -35,7 +35,8 @@ test('a silent machine, a filter on the switch, kube-proxy without strictARP and
     ],
   )
   const learnt = await scene.host('visitor').run(['ip', '-4', 'neighbour'])
-  // node-1 probes the address as well if it starts well before node-2. Each entry must be right, whoever caused it.
+  // node-1 also probes the address if it starts well before node-2. Each neighbor entry must be correct, whichever node
+  // caused it.
   const entries = learnt.match(/^\S+ dev eth0 lladdr \S+/gm) ?? []
   const [first, second] = nodes.map((node, at) => `198.18.255.${at + 1} dev eth0 lladdr ${scene.macOf(node)}`)
   assert.deepEqual(

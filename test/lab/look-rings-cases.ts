@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Two nodes answer for one address, on a real link. Run by look.long.test.ts. */
+/** Tests L2 probes when two nodes announce one address on a real link. l2-probe.long.test.ts runs this file. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { someAddresses } from '../../lab/failover-objects.ts'
@@ -10,7 +10,7 @@ import { buildLookScene, giveAddresses, SAID_MS, warningsOf } from './look-scene
 
 const nodes = ['node-1', 'node-2']
 
-test('a speaker gets another key: both name the other node, and nobody blames a stranger', async () => {
+test('with different gossip keys, L2 probes report the other node instead of an external host', async () => {
   const scene = await buildLookScene({ nodes, addresses: ['198.18.0.1'] })
   await Promise.all(nodes.map((node) => scene.start(node, { secret: secretDirectory(`the secret of ${node}`) })))
   for (const node of nodes) await scene.speaker(node).said('"event":"otherNodeAnswers"', SAID_MS)
@@ -19,7 +19,7 @@ test('a speaker gets another key: both name the other node, and nobody blames a 
   ])
 })
 
-test('the ports between two speakers are closed: the port is named', async () => {
+test('with the gossip port blocked between two speakers, L2 probes name the port to open', async () => {
   const scene = await buildLookScene({ nodes, addresses: ['198.18.0.1'] })
   await scene.startAll()
   const rule = 'meta l4proto { tcp, udp } th dport { 7946, 7947 } drop'
@@ -28,7 +28,7 @@ test('the ports between two speakers are closed: the port is named', async () =>
   await scene.speaker('node-2').said('node-1 answers, too: its speaker is in another ring; open port 7946', SAID_MS)
 })
 
-test('a member that is not ours answers by its own rule; and a silent machine has an IPv6 address', async () => {
+test('L2 probes report a MetalLB speaker that disagrees on ownership, and an IPv6 address conflict', async () => {
   const all = ['node-1', 'node-2', 'node-3']
   const ownerOf = (ip: string) => rankingOf({ candidates: all, ads: [], ip })[0]
   const [agreed = '', dark = ''] = someAddresses(60).filter((ip) => ownerOf(ip) === 'node-3')
@@ -38,7 +38,7 @@ test('a member that is not ours answers by its own rule; and a silent machine ha
       .map((_, at) => `2001:db8:1::1${at}`)
       .find((ip) => ownerOf(ip) === 'node-1') ?? ''
   const scene = await buildLookScene({ addresses: [agreed, dark, doubled, ipv6], launcher: LAUNCHER_FOR_SERF })
-  // serf is the member list of MetalLB's speaker, and the kernel answers in its place.
+  // serf stands in for the memberlist of MetalLB's speaker, and the kernel stands in for its responder.
   await new Serf(scene, 'node-3').program.said('Serf agent running')
   await giveAddresses(scene, 'node-3', [agreed, doubled])
   await giveAddresses(scene, 'visitor', [ipv6])

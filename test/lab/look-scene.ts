@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Nodes that are in the network of the addresses of Services, so that their speakers ask for each other. */
+/** Fixture whose nodes are in the subnet of the Service addresses, so that their speakers probe each other. */
 import type { FailoverScene, ScenePlan } from '../../lab/failover-scene.ts'
 import { buildScene } from './failover-start.ts'
 
-/** On a busy machine. */
+/** Timeout for an expected log line, generous enough for a loaded machine. */
 export const SAID_MS = 40_000
 
-/** Its speakers are yet to be started. */
+/** Builds a failover fixture and gives each node an address in the Service subnets. Its speakers are not started. */
 export async function buildLookScene(plan: Partial<ScenePlan>): Promise<FailoverScene> {
   const scene = await buildScene(plan)
   for (const [at, node] of scene.nodes.entries()) {
@@ -16,7 +16,7 @@ export async function buildLookScene(plan: Partial<ScenePlan>): Promise<Failover
   return scene
 }
 
-/** The kernel of a host answers for these addresses when it is asked, and never speaks by itself. */
+/** Assigns the addresses to a host, whose kernel then replies to ARP and NDP for them but never announces them. */
 export async function giveAddresses(scene: FailoverScene, host: string, ips: readonly string[]): Promise<void> {
   const lines = ips.map((ip) =>
     ip.includes(':') ? `address add ${ip}/64 dev eth0 nodad` : `address add ${ip}/32 dev lo`,
@@ -24,7 +24,7 @@ export async function giveAddresses(scene: FailoverScene, host: string, ips: rea
   await scene.host(host).run(['ip', '-batch', '-'], lines.join('\n'))
 }
 
-/** What the speaker of a node has warned of so far about the answers on its link, as `event message`. */
+/** Returns the L2 probe warnings that a node's speaker has logged so far, as sorted "event message" strings. */
 export function warningsOf(scene: FailoverScene, node: string): string[] {
   const lines = scene.speaker(node).log.matchAll(/"msg":"(.*?)",.*"event":"(address\w+|otherNodeAnswers|proxyArp)"/g)
   return [...lines].map(([, message, event]) => `${event} ${message}`).toSorted()

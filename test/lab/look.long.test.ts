@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from './failover-sandbox.ts'
 
-test('what speakers hear of other nodes (look-rings-cases.ts, in a sandbox)', async () => {
+test('L2 probes diagnose two nodes that announce the same address', async () => {
   await runScript([join(import.meta.dirname, 'look-rings-cases.ts')])
 })

@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from './failover-sandbox.ts'
 
-test('speakers ask a real link who answers (look-cases.ts, in a sandbox)', async () => {
+test('L2 probes on a real link identify which host replies for each address', async () => {
   await runScript([join(import.meta.dirname, 'look-cases.ts')])
 })

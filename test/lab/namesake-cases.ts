@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Two speakers with the name of one node: a copied machine, and one that returns. Run by lonely.long.test.ts. */
+/**
+ * Tests two speakers with the same node name: a cloned machine, and a node that returns with a new address.
+ * node-name-conflict.long.test.ts runs this file.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monotonicMs } from '../../lab/failover-record.ts'
 import { assertSoleOwner, buildScene, probe } from './failover-start.ts'
 import { sleep } from './wire-namespace.ts'
 
-/** On a busy machine a program takes seconds to start. */
+/** A process takes seconds to start on a loaded machine. */
 const STARTED_MS = 20_000
 
-test('a copied machine: its speaker says whose name it has, and answers for nothing until the other is gone', async () => {
+test('the speaker of a cloned machine logs the name conflict and announces nothing until the original is gone', async () => {
   const scene = await buildScene()
   await scene.startAll()
   const prober = await probe(scene, scene.addressesOf(['node-1'], 3))
@@ -25,7 +28,7 @@ test('a copied machine: its speaker says whose name it has, and answers for noth
   await prober.settled(scene.macOf('visitor'), 1000)
 })
 
-test('a node that crashed returns with another address: it is in the ring soon', async () => {
+test('a crashed node that returns with a new IP address rejoins the memberlist promptly', async () => {
   const scene = await buildScene()
   await scene.startAll()
   const prober = await probe(scene, scene.addressesOf(['node-1'], 3))

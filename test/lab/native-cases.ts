@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The native part where it hurts: floods, lost news, pauses at bad moments; native.test.ts runs this in a namespace. */
+/**
+ * Stress tests of the native addon: floods, lost netlink notifications and badly timed pauses.
+ * native-addon-stress.test.ts runs this file in a network namespace.
+ */
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -52,7 +55,7 @@ async function station(): Promise<Tap> {
   return tap
 }
 
-/** Requests for our address, as many as the machine can send, until the test ends. */
+/** Floods the claimed address with ARP requests, as fast as the machine can, until the test ends. */
 function flood(): ChildProcess {
   const child = spawn(buildTool('test/bench/arp-client.c'), ['far', '198.51.100.1', 'rate', '400000', '30'], {
     stdio: 'ignore',
@@ -62,11 +65,11 @@ function flood(): ChildProcess {
 }
 
 const descriptors = () => readdirSync('/proc/self/fd').length
-/** Stops this process for 0.8 s. */
+/** Suspends this process for 0.8 s. */
 const pause = () => execFileSync('sh', ['-c', `kill -STOP ${process.pid}; sleep 0.8; kill -CONT ${process.pid}`])
 const blocked = (seconds: number) => execFileSync('sleep', [String(seconds)])
 
-test('links: a process out of descriptors misses the news, says so once, and hears it when it has some again', async () => {
+test('the interface list reports EMFILE once and catches up when file descriptors are available again', async () => {
   makeWire('near', 'far')
   const faults: string[] = []
   const links = openLinks((fault) => faults.push(fault.message))
@@ -84,24 +87,24 @@ test('links: a process out of descriptors misses the news, says so once, and hea
     for (;;) taken.push(openSync('/dev/null', 'r'))
   }
   assert.throws(takeAll, /EMFILE/)
-  await until(() => faults.length > 0, 'the fault')
+  await until(() => faults.length > 0, 'the error')
   assert.equal(isUp(), true)
   for (const descriptor of taken.splice(0)) closeSync(descriptor)
-  await until(() => isUp() === false, 'the news that near is down')
+  await until(() => isUp() === false, 'near to be reported down')
   assert.deepEqual(faults, ['cannot list the network interfaces: the kernel says EMFILE'])
 })
 
-test('links: more changes than the kernel can queue for us are changes, and so is the next one', async () => {
+test('the interface list stays correct after a netlink queue overflow', async () => {
   const { links, near } = wire()
   const batch = `${'link set near mtu 1400\nlink set near mtu 1500\n'.repeat(1500)}link set near down\n`
-  execFileSync('ip', ['-batch', '-'], { input: batch }) // this thread waits and reads nothing
-  await until(() => !near().up, 'the news that near is down')
+  execFileSync('ip', ['-batch', '-'], { input: batch }) // This thread blocks and reads no notifications meanwhile.
+  await until(() => !near().up, 'near to be reported down')
   ip('link', 'set', 'near', 'up')
-  await until(() => near().up, 'the news that near is up')
+  await until(() => near().up, 'near to be reported up')
   assert.ok(links.list().length >= 2)
 })
 
-test('a link removed and made again with its old index and MAC address, all between two looks, is answered on', async () => {
+test('the fast path replies on an interface that is recreated unnoticed with the same index and MAC address', async () => {
   const { reflex, near } = wire(300)
   const { index, mac } = near()
   execFileSync('sh', [
@@ -119,7 +122,7 @@ test('a link removed and made again with its old index and MAC address, all betw
   assert.equal(reflex.counters().addresses[0]?.replies, 1)
 })
 
-test('a flood of requests does not keep the main thread from changing what is claimed', async () => {
+test("an ARP flood does not delay the main thread's updates of the claimed addresses", async () => {
   const { reflex } = wire()
   flood()
   await until(() => (reflex.counters().addresses[0]?.replies ?? 0) > 1000, 'the flood')
@@ -128,12 +131,13 @@ test('a flood of requests does not keep the main thread from changing what is cl
     reflex.update([{ ip: `198.51.101.${i % 256}`, reach: i < 256 ? 'all' : null }])
     return performance.now() - started
   })
-  // A thread that waits for the flood waits at each change. A busy machine makes some changes slow, but never half of them.
+  // If updates waited for the flood, every one would be slow. A loaded machine slows some updates, but never half of
+  // them.
   const median = times.toSorted((one, other) => one - other)[150] ?? Infinity
   assert.ok(median < 50, `half of 300 changes took ${Math.round(median)} ms or more`)
 })
 
-test('links come and go under a flood; nothing is left open', async () => {
+test('attaching and detaching interfaces during an ARP flood leaks no file descriptors', async () => {
   const { reflex, near } = wire()
   flood()
   await until(() => (reflex.counters().addresses[0]?.replies ?? 0) > 1000, 'the flood')
@@ -145,19 +149,19 @@ test('links come and go under a flood; nothing is left open', async () => {
     assert.throws(() => reflex.attach('arp', near()))
     for (const claimed of ['198.51.100.2', MINE])
       reflex.update([{ ip: claimed, reach: i % 2 ? 'all' : [near().index] }])
-    if (i % 20 === 0) await until(() => descriptors() === before, 'what is detached to be closed')
+    if (i % 20 === 0) await until(() => descriptors() === before, 'detached sockets to be closed')
   }
-  await until(() => descriptors() === before, 'the last of them to be closed')
+  await until(() => descriptors() === before, 'the last socket to be closed')
   const replies = reflex.counters().addresses[0]?.replies ?? 0
-  await until(() => (reflex.counters().addresses[0]?.replies ?? 0) > replies, 'answers afterwards')
+  await until(() => (reflex.counters().addresses[0]?.replies ?? 0) > replies, 'replies to resume')
 })
 
-test('the report of a pause is not lost behind conflicts that nobody has read yet', async () => {
+test('the fast path reports a pause even when its queue is full of unread conflicts', async () => {
   const { reflex } = wire(300)
   const tap = await station()
   let suspended = 0
   reflex.listen({ onSuspended: () => suspended++, onConflict: () => undefined })
-  // The main thread is busy for 7 s, in which some 70 conflicts are reported; then the process is stopped.
+  // The main thread blocks for 7 s, during which about 70 conflicts are queued. Then the process is suspended.
   const claim = Buffer.from(encode(gratuitous('reply', MINE_NUMBER, STATION))).toString('hex')
   const script = `import { spawn } from 'node:child_process'
     const tap = spawn(${JSON.stringify(buildTool('test/lab/tap.c'))}, ['far'], { stdio: ['pipe', 'ignore', 'inherit'] })
@@ -175,14 +179,14 @@ test('the report of a pause is not lost behind conflicts that nobody has read ye
   assert.ok((await tap.expect(1)).length > 0)
 })
 
-test('confirming what was decided before another pause does not end the silence', async () => {
+test('a confirm() that predates a second pause does not resume ARP replies', async () => {
   const { reflex } = wire(300)
   const tap = await station()
   let suspended = 0
   reflex.listen({ onSuspended: () => suspended++, onConflict: () => undefined })
   pause()
   await until(() => suspended === 1, 'the first report')
-  pause() // while the owner is still finding out
+  pause() // A second pause occurs while the first is still being handled.
   reflex.confirm()
   tap.send(REQUEST)
   assert.deepEqual(await tap.settle(), [])
@@ -194,7 +198,7 @@ test('confirming what was decided before another pause does not end the silence'
 
 const END = join(import.meta.dirname, 'native-end.ts')
 for (const how of ['exit', 'worker', 'abandon', 'close'] as const) {
-  test(`a process ends well under a flood: ${how}`, () => {
+  test(`a process with the native addon exits cleanly during an ARP flood (${how})`, () => {
     wire()
     const client = flood()
     for (let i = 0; i < 5; i++) {
@@ -205,13 +209,16 @@ for (const how of ['exit', 'worker', 'abandon', 'close'] as const) {
   })
 }
 
-test('the thread that answers asks for short slices, so that a busy core lets it in at once', async () => {
+test('the fast path thread requests a short scheduler slice, so that it runs promptly on a busy core', async () => {
   wire()
   const threads = readdirSync('/proc/self/task').map((id) => `/proc/self/task/${id}`)
   const reflex = threads.find((thread) => readFileSync(`${thread}/comm`, 'utf8') === 'neighbor-reflex\n')
   assert.ok(reflex)
   const [major = 0, minor = 0] = release().split('.').map(Number)
-  if (major < 6 || (major === 6 && minor < 12)) return // such a kernel pays no heed to it
-  // The thread is there before it has run.
-  await until(() => /^se\.slice\s*:\s*100000$/m.test(readFileSync(`${reflex}/sched`, 'utf8')), 'its slice is short')
+  if (major < 6 || (major === 6 && minor < 12)) return // Older kernels ignore the request.
+  // The thread appears in /proc before it has run.
+  await until(
+    () => /^se\.slice\s*:\s*100000$/m.test(readFileSync(`${reflex}/sched`, 'utf8')),
+    'the short scheduler slice',
+  )
 })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A process with the native part at work that ends in the way argv names; for native-cases.ts. */
+/**
+ * Child process for native-addon-stress-cases.ts. It runs the neighbor fast path and then exits in the way that its
+ * argument names.
+ */
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isMainThread, Worker } from 'node:worker_threads'

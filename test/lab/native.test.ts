@@ -3,5 +3,5 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from './wire-namespace.ts'
 
-test('the native part under stress (native-cases.ts, in a network namespace)', () =>
+test('the native addon withstands floods, pauses and resource exhaustion in a network namespace', () =>
   runTestsInNamespace(join(import.meta.dirname, 'native-cases.ts')))

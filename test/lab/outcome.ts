@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Manifests → what becomes of them, as far as it is decided without a network: the pure core, put together. */
+/** Evaluates manifests without a network, by combining the pure configuration, allocation and announcement logic. */
 import { converge } from '../../src/ipam/converge.ts'
 import { Ledger } from '../../src/ipam/ledger.ts'
 import type { KubeObject } from '../../src/lib/object.ts'
@@ -17,17 +17,20 @@ import { load } from '../model/objects.ts'
 export type Outcome = Readonly<{
   problems: readonly Problem[]
   model: Model | null
-  /** `namespace/name` → its address, or the code of the refusal. */
+  /** Each Service's addresses or its allocation error code, keyed by `namespace/name`. */
   addresses: Readonly<Record<string, string>>
-  /** `namespace/name` → `node address interfaces`, for every node that answers on Layer 2. */
+  /** Each Service's layer 2 announcements as `node address interfaces`, keyed by `namespace/name`. */
   answers: Readonly<Record<string, readonly string[]>>
-  /** `node → peer: prefix communities` of every route. */
+  /** Every BGP route, formatted as `node → peer: prefix communities`. */
   routes: readonly string[]
 }>
 
 const NAMESPACE = 'metallb-system'
 
-/** Each text is a file; Services of later files are newer. */
+/**
+ * Returns the problems, allocations and announcements for a set of manifests. Each argument is the text of one file.
+ * Services in later files are treated as newer.
+ */
 export function outcomeOf(...files: readonly string[]): Outcome {
   const read = files.map((text, index) => {
     return drain(readManifest({ file: `${index}.yaml`, bytes: Buffer.from(text) }, { namespace: NAMESPACE }))
@@ -54,7 +57,9 @@ export function outcomeOf(...files: readonly string[]): Outcome {
   }
 }
 
-/** `code Kind/name field`, to compare problems by what they are about. */
+/**
+ * Formats each problem as `severity code Kind/name field`, so that tests can compare problems without their messages.
+ */
 export function summary({ problems }: Outcome): string[] {
   return problems.map(
     ({ severity, code, object, field }) => `${severity} ${code} ${object.kind}/${object.name} ${field}`,

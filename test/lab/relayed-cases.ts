@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Port 7946 is closed between two speakers. Run by relayed.test.ts; test/cluster/torn-ring-cases.ts has the whole story. */
+/**
+ * Tests two speakers between which gossip port 7946 is blocked. indirect-reachability.test.ts runs this file.
+ * test/cluster/torn-ring-cases.ts has the full scenario.
+ */
 import { test } from 'node:test'
 import { startRing } from './failover-start.ts'
 
 const PATIENCE_MS = 40_000
 
-test('both speakers say that a third one relays, and the addresses keep their owner', async () => {
+test('both speakers log that they reach each other only through a third node, and no address moves', async () => {
   const { scene, prober, owner } = await startRing()
   const other = scene.host('node-2').plan.address
   const wall = `table ip wall {

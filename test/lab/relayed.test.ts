@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from './failover-sandbox.ts'
 
-test('a closed port between two of three speakers, with real packets (relayed-cases.ts, in a sandbox)', async () => {
+test('speakers tolerate a blocked gossip port between two of three nodes', async () => {
   await runScript([join(import.meta.dirname, 'relayed-cases.ts')])
 })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb controller` and `metallb speaker` as users start them; speaker.test.ts runs this file in a namespace. */
+/**
+ * Tests `metallb controller` and `metallb speaker` as users start them. speaker.test.ts runs this file in a network
+ * namespace.
+ */
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -29,7 +32,7 @@ class Program {
   readonly process: ChildProcess
   readonly lines: string[] = []
 
-  /** `within`: a program that starts it. */
+  /** Starts `metallb` with the arguments. `wrapper` is an optional command prefix to run it with. */
   constructor(args: readonly string[], within: readonly string[] = []) {
     const runDirectory = mkdtempSync(join(tmpdir(), 'metallb-run-'))
     cleanUps.push(() => rmSync(runDirectory, { recursive: true, force: true }))
@@ -45,10 +48,10 @@ class Program {
   }
 }
 
-/** Wire, station, controller and the speaker of the node that the address belongs to. */
+/** Starts a controller and the speaker that owns the address, on a veth pair with a tap at the far end. */
 async function start() {
   makeWire('near', 'far')
-  ip('link', 'set', 'far', 'arp', 'off') // the station's end is no link of the node
+  ip('link', 'set', 'far', 'arp', 'off') // NOARP keeps the speaker from using the tap's end as a node interface.
   cleanUps.push(() => ip('link', 'del', 'near'))
   const directory = mkdtempSync(join(tmpdir(), 'metallb-speaker-'))
   cleanUps.push(() => rmSync(directory, { recursive: true, force: true }))
@@ -71,7 +74,7 @@ async function start() {
 
 const speakerOf = (directory: string, node: string) => ['speaker', '--manifests', directory, '--node-name', node]
 
-/** Frames in which the address is claimed: answers and gratuitous ones. */
+/** Returns the ARP frames that claim the address: replies and gratuitous ARP. */
 const claims = (frames: readonly Uint8Array[]) =>
   frames.map((frame) => decode(frame)).filter((frame) => 'senderIp' in frame && frame.senderIp === VIP)
 const answers = (frames: readonly Uint8Array[]) =>
@@ -83,7 +86,7 @@ async function isAnswered(tap: Tap): Promise<boolean> {
   return answers(await tap.settle()).length > 0
 }
 
-test('SIGTERM: answered up to then, never after the end, which comes within a second', async () => {
+test('the speaker exits within a second of SIGTERM, replying to ARP until then and never afterwards', async () => {
   const { speaker, tap } = await start()
   assert.equal(await isAnswered(tap), true)
   let sent = 0
@@ -100,14 +103,14 @@ test('SIGTERM: answered up to then, never after the end, which comes within a se
   const tookMs = performance.now() - startedMs
   assert.equal(code, 0)
   assert.ok(tookMs < 1000, `${tookMs} ms`)
-  await sleep(20) // what was on its way
-  assert.ok(answers(tap.take()).length > 50, `of ${sent}`)
+  await sleep(20) // Let the frames in flight arrive.
+  assert.ok(answers(tap.take()).length > 50, `too few replies to ${sent} requests`)
   await sleep(300)
   assert.deepEqual(claims(tap.take()), [])
   await speaker.says('"stopping, after SIGTERM"')
 })
 
-test('the controller is killed: the speaker answers on', async () => {
+test('the speaker keeps replying to ARP after the controller is killed', async () => {
   const { controller, speaker, tap } = await start()
   const gone = once(controller.process, 'exit')
   controller.process.kill('SIGKILL')
@@ -117,7 +120,7 @@ test('the controller is killed: the speaker answers on', async () => {
   assert.equal(speaker.process.exitCode, null)
 })
 
-test('the Service is deleted while the speaker is stopped: awake again, it claims the address not once', async () => {
+test('a resumed speaker never claims the address of a Service that was deleted while it was suspended', async () => {
   const { directory, speaker, tap } = await start()
   assert.equal(await isAnswered(tap), true)
   speaker.process.kill('SIGSTOP')
@@ -134,7 +137,7 @@ test('the Service is deleted while the speaker is stopped: awake again, it claim
   await speaker.says('serviceWithdrawn')
 })
 
-test('stopped and awake again with nothing changed: silent until it has looked, then it announces and answers', async () => {
+test('a resumed speaker announces an unchanged address again after it has resynced', async () => {
   const { speaker, tap } = await start()
   await tap.settle(1500)
   speaker.process.kill('SIGSTOP')
@@ -145,7 +148,7 @@ test('stopped and awake again with nothing changed: silent until it has looked, 
   assert.equal(await isAnswered(tap), true)
 })
 
-test('another station goes on to claim the address: the log says which, and the address is answered on', async () => {
+test("the speaker logs an address conflict with the other host's MAC address and keeps replying", async () => {
   const { speaker, tap } = await start()
   const claim = encode(gratuitous('reply', VIP, STATION))
   const claiming = setInterval(() => tap.send(claim), 400)
@@ -159,7 +162,7 @@ test('another station goes on to claim the address: the log says which, and the 
   assert.equal(await isAnswered(tap), true)
 })
 
-test('--gratuitous-arp-interval: an address of each family is announced every second', async () => {
+test('--gratuitous-arp-interval=1 announces IPv4 and IPv6 addresses every second', async () => {
   makeWire('near', 'far')
   enableIpv6('near')
   ip('link', 'set', 'far', 'arp', 'off')
@@ -174,7 +177,7 @@ test('--gratuitous-arp-interval: an address of each family is announced every se
   const tap = new Tap('far')
   cleanUps.push(() => tap.close())
   await Promise.all([tap.ready, speaker.says('"event":"serviceAnnounced"')])
-  await sleep(5000) // the five rounds of a new address
+  await sleep(5000) // Wait out the five initial announcement rounds.
   tap.take()
   await sleep(4000)
   const announced = tap.take().map((frame) => (frame[12] === 0x08 ? decode(frame) : decodeNdp(frame)))
@@ -185,7 +188,7 @@ test('--gratuitous-arp-interval: an address of each family is announced every se
   for (const { length } of rounds) assert.ok(length >= 3 && length <= 5, `${length} in 4 s`)
 })
 
-test('without CAP_NET_RAW: one line says so, and the speaker is ready and leaves its addresses to others', async () => {
+test('without CAP_NET_RAW, the speaker logs one warning, becomes ready and announces nothing on layer 2', async () => {
   const { directory, speaker, tap, node } = await start()
   const gone = once(speaker.process, 'exit')
   speaker.process.kill('SIGKILL')
@@ -205,7 +208,7 @@ test('without CAP_NET_RAW: one line says so, and the speaker is ready and leaves
   assert.equal(await isAnswered(tap), false)
 })
 
-test('without the native part: one line that says how to build it, and status 1', () => {
+test('without the native addon, the speaker prints how to build it and exits with status 1', () => {
   const args = ['speaker', '--manifests', join(ROOT, 'examples/basics'), '--node-name', 'node-1']
   const hidden = ['--mount', 'sh', '-c', 'mount -t tmpfs none "$1/build" && shift && exec "$@"', 'sh', ROOT, METALLB]
   const { status, stderr } = spawnSync('unshare', [...hidden, ...args], { encoding: 'utf8' })

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Speakers on nodes where a port is in use, or with a low CPU limit. Run by speaker-host.long.test.ts. */
+/** Tests speakers on nodes where a port is in use or the CPU limit is low. speaker-host.long.test.ts runs this file. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { buildScene, probe } from './failover-start.ts'
 
-/** The bundle's launcher, and the command that applies the CPU limit. */
+/** The arguments are the bundle's launcher and the command that applies the CPU limit. */
 const [bundled = '', ...within] = process.argv.slice(2)
 const launcher = ['env', `METALLB_NODE=${process.execPath}`, bundled]
 const OBSERVED_MS = 1000 * Number(process.env['METALLB_THROTTLED_SECONDS'] ?? 10)
 const NODES = ['node-1', 'node-2']
 const OCCUPY = `require('dgram').createSocket('udp4').bind(7947, () => require('net').createServer().listen(7472, () => console.log('bound')))`
 
-test('a speaker announces while another program uses the ports of the failure detector and of metrics', async () => {
+test('a speaker announces while another process uses its BFD mesh and metrics ports', async () => {
   const scene = await buildScene({ nodes: NODES, launcher })
   await scene.startOther('node-1', 'other', [process.execPath, '-e', OCCUPY]).said('bound')
   await scene.startAll({ flags: ['--port=7472'] })

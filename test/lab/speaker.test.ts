@@ -3,5 +3,5 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from './wire-namespace.ts'
 
-test('the real programs on a wire (speaker-cases.ts, in a network namespace)', () =>
+test('the controller and speaker binaries announce a Service address on a veth pair', () =>
   runTestsInNamespace(join(import.meta.dirname, 'speaker-cases.ts')))

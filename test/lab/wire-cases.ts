@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The responder as a process of its own on a real wire; wire-responder.test.ts runs this file in a namespace. */
+/**
+ * Tests ARP with the responder in a separate process on a veth pair. responder-arp.test.ts runs this file in a network
+ * namespace.
+ */
 import assert from 'node:assert/strict'
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -11,7 +14,7 @@ import { cleanUps, PROGRAM, startResponder, startTap, wire } from './wire-runnin
 const VIP = '198.51.100.1'
 const VIP_NUMBER = 0xc633_6401
 const STATION = '02:00:00:00:00:ff'
-/** Root without any capability but those named; a file system of one's own needs none. */
+/** Returns setpriv flags that leave root with only the named capabilities. Reading its own files needs none. */
 const withOnly = (capabilities: string) => ['--bounding-set', capabilities, '--inh-caps', capabilities]
 
 const REQUEST: ArpFrame = {
@@ -33,7 +36,7 @@ async function isAnswered(tap: Tap): Promise<boolean> {
   return replies(await tap.settle()).length > 0
 }
 
-test('a kernel resolves the address and keeps it as a reachable neighbour', async () => {
+test("a Linux client resolves the responder's address by ARP", async () => {
   const [program, args] = inNamespace(['sleep', '60'])
   const client = spawn(program, args, { stdio: 'ignore' })
   cleanUps.push(() => client.kill('SIGKILL'))
@@ -47,12 +50,12 @@ test('a kernel resolves the address and keeps it as a reachable neighbour', asyn
   inClient('ip', 'link', 'set', 'far', 'up')
   await startResponder([VIP])
   const datagram = `const s = require('node:dgram').createSocket('udp4'); s.send('x', 9, '${VIP}', () => s.close())`
-  inClient(process.execPath, '-e', datagram) // to send it, the kernel has to ask who has the address
+  inClient(process.execPath, '-e', datagram) // Sending it makes the kernel resolve the address.
   const mac = macOf('near')
   await until(() => inClient('ip', 'neigh', 'show', VIP).includes(`lladdr ${mac}`), 'the neighbour entry')
 })
 
-test('gratuitous frames: five rounds of a request and a reply, 1.1 s apart', async () => {
+test('the responder sends five rounds of gratuitous ARP request and reply, 1.1 s apart', async () => {
   wire('near', 'far')
   const tap = await startTap('far')
   const startedMs = performance.now()
@@ -69,7 +72,7 @@ test('gratuitous frames: five rounds of a request and a reply, 1.1 s apart', asy
   assert.deepEqual(await tap.settle(1500), [])
 })
 
-test('SIGTERM: the address is withdrawn before the process ends', async () => {
+test('the responder withdraws its address on SIGTERM before it exits', async () => {
   wire('near', 'far')
   const tap = await startTap('far')
   const responder = await startResponder([VIP])
@@ -79,7 +82,7 @@ test('SIGTERM: the address is withdrawn before the process ends', async () => {
   assert.match(responder.lines.at(-1) ?? '', /withdrawn/)
 })
 
-test('after SIGSTOP longer than the limit: what waited is thrown away, silence until confirmed', async () => {
+test('after a long SIGSTOP, the responder discards queued ARP requests and sends nothing until confirmed', async () => {
   wire('near', 'far')
   const tap = await startTap('far')
   const responder = await startResponder([VIP])
@@ -90,14 +93,14 @@ test('after SIGSTOP longer than the limit: what waited is thrown away, silence u
   responder.process.kill('SIGCONT')
   const line = await responder.says('suspended')
   assert.ok(JSON.parse(line).details.pausedMs >= 400, line)
-  assert.deepEqual(await tap.settle(1500), [], 'neither an answer nor a gratuitous frame')
+  assert.deepEqual(await tap.settle(1500), [], 'neither a reply nor a gratuitous ARP is sent')
   assert.equal(await isAnswered(tap), false)
   responder.process.kill('SIGUSR1')
-  assert.equal((await tap.expect(2)).length, 2, 'announced again')
+  assert.equal((await tap.expect(2)).length, 2, 'the address is announced again')
   assert.equal(await isAnswered(tap), true)
 })
 
-test('a pause shorter than the limit is no reason to fall silent', async () => {
+test('the responder keeps replying after a pause shorter than the limit', async () => {
   wire('near', 'far')
   const tap = await startTap('far')
   const responder = await startResponder([VIP])
@@ -107,7 +110,7 @@ test('a pause shorter than the limit is no reason to fall silent', async () => {
   assert.equal(await isAnswered(tap), true)
 })
 
-test('an interface that appears later is answered on, by its name, and hears the announcement', async () => {
+test('the responder announces and replies on a named interface that appears later', async () => {
   wire('near', 'far')
   const responder = await startResponder([VIP, 'late'])
   await responder.says('nothing answers ARP for 198.51.100.1')
@@ -120,7 +123,7 @@ test('an interface that appears later is answered on, by its name, and hears the
   assert.equal(await isAnswered(near), false)
 })
 
-test('an interface that goes down and up again hears the announcement again', async () => {
+test('the responder announces again when an interface goes down and up', async () => {
   wire('near', 'far')
   await startResponder([VIP])
   ip('link', 'set', 'near', 'down')
@@ -131,7 +134,7 @@ test('an interface that goes down and up again hears the announcement again', as
   assert.equal(await isAnswered(tap), true)
 })
 
-test('a request with the tag of a VLAN that ends here is not answered', async () => {
+test('the responder ignores an ARP request that is tagged for an unconfigured VLAN', async () => {
   wire('near', 'far')
   const tap = await startTap('far')
   const responder = await startResponder([VIP])
@@ -140,10 +143,10 @@ test('a request with the tag of a VLAN that ends here is not answered', async ()
   assert.deepEqual(replies(await tap.settle()), [])
   responder.process.kill('SIGUSR2')
   const { details } = JSON.parse(await responder.says('"counters"'))
-  assert.equal(details.counters.drops.arp.malformed, 1, 'the kernel takes the tag off before we see the frame')
+  assert.equal(details.counters.drops.arp.malformed, 1, 'the kernel strips the tag before the responder sees the frame')
 })
 
-test('CAP_NET_RAW alone is enough', async () => {
+test('the ARP responder needs only CAP_NET_RAW', async () => {
   wire('near', 'far')
   const tap = await startTap('far')
   const responder = await startResponder([VIP], ['setpriv', ...withOnly('-all,+net_raw')])
@@ -152,13 +155,13 @@ test('CAP_NET_RAW alone is enough', async () => {
   assert.equal(await isAnswered(tap), true)
 })
 
-test('without CAP_NET_RAW: one line that says so', () => {
+test('without CAP_NET_RAW, the responder exits with a one-line explanation', () => {
   const { status, stderr } = spawnSync('setpriv', [...withOnly('-all'), ...PROGRAM, VIP], { encoding: 'utf8' })
   assert.equal(status, 1)
   assert.match(stderr, /^cannot open a packet socket: this process lacks CAP_NET_RAW; run it as root, .*\n$/)
 })
 
-test('where the kernel has no memory for filters, frames are answered all the same', async () => {
+test('the ARP responder replies even if the kernel has no memory for socket filters', async () => {
   wire('near', 'far')
   execFileSync('sysctl', ['-qw', 'net.core.optmem_max=50'])
   cleanUps.push(() => execFileSync('sysctl', ['-qw', 'net.core.optmem_max=131072']))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A host in a network namespace of its own: the kernel there is the client. Opened before its wire is made. */
+/** Host in a separate network namespace whose kernel acts as the ARP and NDP client. Create it before its veth pair. */
 import { execFileSync, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { inNamespace, ip, until } from './wire-namespace.ts'
@@ -21,7 +21,10 @@ export class Client {
     return new Client(pid)
   }
 
-  /** Takes an interface of this namespace, with addresses that are in use at once. */
+  /**
+   * Moves an interface into the client's namespace and brings it up with the addresses, skipping duplicate address
+   * detection.
+   */
   take(name: string, ...addresses: readonly string[]): void {
     ip('link', 'set', name, 'netns', this.#pid())
     this.run('sysctl', '-qw', `net.ipv6.conf.${name}.disable_ipv6=0`, `net.ipv6.conf.${name}.router_solicitations=0`)
@@ -31,17 +34,17 @@ export class Client {
     this.run('ip', 'link', 'set', name, 'up')
   }
 
-  /** The output of a command there; throws if it fails. */
+  /** Runs a command in the client's namespace and returns its output. Throws if it fails. */
   run(...command: readonly string[]): string {
     return execFileSync('nsenter', this.command(...command), { encoding: 'utf8' })
   }
 
-  /** What `nsenter` is to be told to run a command there. */
+  /** Returns the `nsenter` arguments that run a command in the client's namespace. */
   command(...command: readonly string[]): string[] {
     return ['-n', '-t', this.#pid(), ...command]
   }
 
-  /** The neighbour entry of an address as `ip neigh` prints it. */
+  /** Returns the client's neighbor entry for an address, as `ip neigh` prints it. */
   neighbor(address: string): string {
     return this.run('ip', 'neigh', 'show', address)
   }

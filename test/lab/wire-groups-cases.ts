@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Memberships as the kernel lists them; wire-ndp.test.ts runs this file in a namespace. */
+/**
+ * Tests the NDP fast path's multicast group memberships, as the kernel lists them. responder-ndp.test.ts runs this file
+ * in a network namespace.
+ */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs'
@@ -15,7 +18,7 @@ afterEach(async () => {
   for (const cleanUp of cleanUps.splice(0).toReversed()) await cleanUp()
 })
 
-/** Two wires that speak IPv6, and a reflex. */
+/** Creates two veth pairs with IPv6 and a neighbor fast path. */
 async function setUp(pauseMs = 0) {
   const links = openLinks()
   const reflex = openNeighborReflex({ pauseMs })
@@ -38,13 +41,16 @@ async function setUp(pauseMs = 0) {
   return { reflex, near: link('near'), other: link('other') }
 }
 
-/** The words of each line. */
+/** Returns the whitespace-separated fields of each line of a file. */
 function fieldsOf(file: string): string[][] {
   const lines = readFileSync(file, 'utf8').split('\n')
   return lines.map((line) => line.trim().split(/\s+/))
 }
 
-/** Solicited-node groups that an interface is in, but for that of its own address: as their last three bytes. */
+/**
+ * Returns the last three bytes of each solicited-node group that an interface has joined, except the group of its own
+ * address.
+ */
 function groups(name: string): string[] {
   const own = fieldsOf('/proc/net/if_inet6')
     .find((fields) => fields[5] === name)?.[0]
@@ -56,7 +62,7 @@ function groups(name: string): string[] {
 
 const seen = () => [groups('near'), groups('other')]
 
-test('groups are joined and left with the claims, where they are answered; addresses share one', async () => {
+test('the NDP fast path joins and leaves solicited-node groups per interface as claims change, and shares them', async () => {
   const { reflex, near, other } = await setUp()
   reflex.attach('ndp', near)
   reflex.update([{ ip: '2001:db8::1:2', reach: 'all' }])
@@ -86,7 +92,7 @@ const joined = (count: number, ...names: string[]) =>
 
 const address = (i: number) => `2001:db8::${(i + 16).toString(16)}`
 
-test('2,000 addresses on two links leave the loop its turns while their groups are joined', async () => {
+test('joining the groups of 2,000 addresses on two interfaces does not block the event loop', async () => {
   const { reflex, near, other } = await setUp()
   reflex.attach('ndp', near)
   reflex.attach('ndp', other)
@@ -100,7 +106,7 @@ test('2,000 addresses on two links leave the loop its turns while their groups a
   assert.deepEqual(seen(), [[], []])
 })
 
-test('2,000 addresses on a kernel with little memory for options: every group, every answer, no descriptor left', async () => {
+test('with a small optmem_max, 2,000 addresses join every group, get replies and leak no file descriptor', async () => {
   execFileSync('sysctl', ['-qw', 'net.core.optmem_max=20480'])
   cleanUps.push(() => execFileSync('sysctl', ['-qw', 'net.core.optmem_max=131072']))
   const { reflex, near } = await setUp()
@@ -122,15 +128,15 @@ test('2,000 addresses on a kernel with little memory for options: every group, e
       { ip: address(i + 2000), reach: 'all' },
     ])
   assert.equal(groups('near').length, 2000)
-  assert.ok(readdirSync('/proc/self/fd').length - before <= sockets + 1, 'room that was given up is used again')
+  assert.ok(readdirSync('/proc/self/fd').length - before <= sockets + 1, 'freed membership slots are reused')
   reflex.detach({ protocol: 'ndp', index: near.index })
   assert.deepEqual(groups('near'), [])
-  await until(() => readdirSync('/proc/self/fd').length === before, 'what is detached to be closed')
+  await until(() => readdirSync('/proc/self/fd').length === before, 'detached sockets to be closed')
 })
 
 const isReflex = (id: string) => readFileSync(`/proc/self/task/${id}/comm`, 'utf8').trim() === 'neighbor-reflex'
 
-/** How often the reflex thread of this process was given a core. */
+/** Returns how often this process's fast path thread has been scheduled. */
 function turnsOfReflex(): number {
   const turns = readdirSync('/proc/self/task')
     .filter(isReflex)
@@ -142,7 +148,7 @@ const STATION = { source: '02:00:00:00:00:ff', linkLayer: '02:00:00:00:00:ff', s
 
 const asked = (target: string) => encode({ type: 'solicitation', ...STATION, ...solicitedNode(target), target })
 
-test('what is asked about other addresses wakes nobody, however much it is', async () => {
+test('solicitations for unclaimed addresses do not wake the fast path thread', async () => {
   const { reflex, near } = await setUp()
   const tap = new Tap('near-far')
   cleanUps.push(() => tap.close())
@@ -160,7 +166,7 @@ test('what is asked about other addresses wakes nobody, however much it is', asy
   assert.equal(reflex.counters().addresses[0]?.replies, 1)
 })
 
-test('a flood of advertisements of our address is reported some ten times a second', async () => {
+test('a flood of conflicting advertisements is reported about ten times a second', async () => {
   const { reflex, near } = await setUp()
   const tap = new Tap('near-far')
   cleanUps.push(() => tap.close())
@@ -178,7 +184,7 @@ test('a flood of advertisements of our address is reported some ten times a seco
   assert.equal(reflex.counters().drops.ndp.operation, 2000)
 })
 
-test('one changed address among 2,000 takes far less than a turn of the loop', async () => {
+test('adding one address to 2,000 takes less than 5 ms', async () => {
   const { reflex, near } = await setUp()
   reflex.attach('ndp', near)
   reflex.update(Array.from({ length: 2000 }, (_, i) => ({ ip: `2001:db8::${(2 * i).toString(16)}`, reach: 'all' })))
@@ -192,7 +198,7 @@ test('one changed address among 2,000 takes far less than a turn of the loop', a
   assert.ok(median < 5, `${median} ms`)
 })
 
-test('a process out of descriptors joins a group when it has some again', async () => {
+test('the NDP fast path retries joining a group once file descriptors are available again', async () => {
   const { reflex, near } = await setUp()
   reflex.attach('ndp', near)
   execFileSync('prlimit', ['--pid', String(process.pid), '--nofile=256:'])
@@ -209,7 +215,7 @@ test('a process out of descriptors joins a group when it has some again', async 
   await until(() => groups('near').length > 0, 'the group')
 })
 
-/** A script that makes an interface again that is gone. */
+/** Returns a shell script that recreates a deleted interface with its old index and MAC address. */
 const making = ({ index, mac }: Link) => `
   ip link add near index ${index} address ${mac} type veth peer name near-far
   sysctl -qw net.ipv6.conf.near.accept_dad=0
@@ -218,15 +224,15 @@ const making = ({ index, mac }: Link) => `
 const run = (script: string) => execFileSync('sh', ['-ec', script])
 
 const REMAKES: [string, number, string, string][] = [
-  ['all between two looks', 0, '', ''],
-  ['while the process was stopped', 300, `kill -STOP ${process.pid}`, `sleep 0.5; kill -CONT ${process.pid}`],
+  ['between two polls', 0, '', ''],
+  ['while the process is suspended', 300, `kill -STOP ${process.pid}`, `sleep 0.5; kill -CONT ${process.pid}`],
 ]
 for (const [when, pauseMs, first, last] of REMAKES) {
-  test(`a link removed and made again with its old index and MAC address, ${when}, is in its groups`, async () => {
+  test(`an interface recreated with the same index and MAC address ${when} rejoins its groups`, async () => {
     const { reflex, near } = await setUp(pauseMs)
     reflex.attach('ndp', near)
     reflex.update([{ ip: '2001:db8::1', reach: 'all' }])
-    run(`${first}\nip link del near${making(near)}\n${last}`) // this thread waits and sees nothing
+    run(`${first}\nip link del near${making(near)}\n${last}`) // This thread blocks and sees no change meanwhile.
     assert.deepEqual(groups('near'), [])
     await until(() => groups('near').length > 0, 'the group')
     assert.deepEqual(groups('near'), ['000001'])
@@ -235,7 +241,7 @@ for (const [when, pauseMs, first, last] of REMAKES) {
   })
 }
 
-test('a link that was away when its groups were joined again is in them once it is back', async () => {
+test('an interface that was missing during a rejoin attempt joins its groups once it is back', async () => {
   const { reflex, near } = await setUp(300)
   reflex.attach('ndp', near)
   reflex.update([{ ip: '2001:db8::1', reach: 'all' }])
@@ -246,12 +252,12 @@ test('a link that was away when its groups were joined again is in them once it 
   await until(() => groups('near').length > 0, 'the group')
 })
 
-test('a link that vanishes with its memberships is no error', async () => {
+test('the NDP fast path tolerates the deletion of an interface that has group memberships', async () => {
   const { reflex, near } = await setUp()
   reflex.attach('ndp', near)
   reflex.update([{ ip: '2001:db8::1', reach: 'all' }])
   ip('link', 'del', 'near')
-  cleanUps.push(() => makeWire('near', 'near-far')) // the clean-up of setUp wants one to remove
+  cleanUps.push(() => makeWire('near', 'near-far')) // The cleanup of `setUp` expects an interface to delete.
   reflex.update([
     { ip: '2001:db8::1', reach: null },
     { ip: '2001:db8::2', reach: 'all' },

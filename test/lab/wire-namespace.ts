@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Network namespaces for the tests of the wire. A test file starts its body in a namespace of its own (`unshare`,
- * through a user namespace where it is not root), which vanishes with the process: there is nothing to remove.
+ * Network namespaces, veth pairs and taps for packet-level tests. A test file runs its cases in a new namespace through
+ * `unshare`, with a user namespace if it is not root. The namespace vanishes with the process, so nothing needs
+ * cleanup.
  */
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,10 +14,13 @@ import { fromHex, toHex } from '../../src/lib/bytes.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const execute = promisify(execFile)
-/** Just below Node's limit for a test, so that the output says what was running. */
+/** Just below Node's test timeout, so that the error can include the test's output. */
 const LIMIT_MS = 290_000
 
-/** Builds the native part and, from its one C file, a tool of the tests; answers the tool's path. */
+/**
+ * Builds the native addon and compiles a test tool from a single C file, unless it is up to date. Returns the tool's
+ * path.
+ */
 export function buildTool(source: string): string {
   execFileSync(join(ROOT, 'tools/build-native'))
   const from = join(ROOT, source)
@@ -28,18 +32,22 @@ export function buildTool(source: string): string {
   return to
 }
 
-/** The command that runs `command` in a new network namespace, as its root. */
+/** Returns the executable and arguments that run `command` as root in a new network namespace. */
 export function inNamespace(command: readonly string[]): [string, string[]] {
   const flags = process.getuid?.() === 0 ? '-n' : '-Urn'
   return ['unshare', [flags, '--kill-child', '--fork', ...command]]
 }
 
-/** Runs a file of tests in a new network namespace, `within` a command that runs what follows it. Throws with what it printed if one fails. */
+/**
+ * Runs a test file in a new network namespace, optionally under a wrapper command. Throws with its output if a test
+ * fails.
+ */
 export async function runTestsInNamespace(file: string, within: readonly string[] = []): Promise<void> {
   buildTool('test/lab/tap.c')
   const tests = [process.execPath, '--test', '--test-reporter=spec', '--test-force-exit', file]
   const [program, args] = inNamespace([...within, ...tests])
-  const { NODE_TEST_CONTEXT: _, ...env } = process.env // else the inner run reports to the outer, in its own format
+  // Otherwise the inner test run would report to the outer one in Node's internal format.
+  const { NODE_TEST_CONTEXT: _, ...env } = process.env
   try {
     await execute(program, args, { cwd: ROOT, env, timeout: LIMIT_MS, maxBuffer: 1 << 24 })
   } catch (error) {
@@ -50,23 +58,23 @@ export async function runTestsInNamespace(file: string, within: readonly string[
   }
 }
 
-/** Node kills a process that is not done in time. */
+/** Describes an execFile error as a timeout if Node killed the process, and as a failure otherwise. */
 export function verdictOn(error: unknown, limitMs: number): string {
-  return Reflect.get(Object(error), 'killed') === true ? `was not done after ${limitMs / 1000} s` : 'failed'
+  return Reflect.get(Object(error), 'killed') === true ? `timed out after ${limitMs / 1000} s` : 'failed'
 }
 
-/** `ip` of iproute2, in this process's namespace. */
+/** Runs iproute2's `ip` in this process's network namespace. */
 export function ip(...args: string[]): void {
   execFileSync('ip', args, { stdio: ['ignore', 'pipe', 'pipe'] })
 }
 
-/** The MAC address of an interface in this process's namespace. */
+/** Returns the MAC address of an interface in this process's network namespace. */
 export function macOf(name: string): string {
   const [link] = JSON.parse(execFileSync('ip', ['-json', 'link', 'show', name], { encoding: 'utf8' }))
   return link.address
 }
 
-/** A veth pair that is up; the kernel's own ARP and IPv6 chatter on the far end are off. */
+/** Creates a veth pair and brings it up with IPv6 disabled, so that the kernel sends no packets of its own. */
 export function makeWire(near: string, far: string): void {
   ip('link', 'add', near, 'type', 'veth', 'peer', 'name', far)
   for (const name of [near, far]) {
@@ -75,21 +83,27 @@ export function makeWire(near: string, far: string): void {
   }
 }
 
-/** Lets an interface have IPv6 after all; its link-local address is in use at once. */
+/**
+ * Enables IPv6 on an interface without duplicate address detection, so that its link-local address is usable
+ * immediately.
+ */
 export function enableIpv6(name: string): void {
   for (const setting of ['accept_dad=0', 'router_solicitations=0', 'disable_ipv6=0']) {
     execFileSync('sysctl', ['-qw', `net.ipv6.conf.${name}.${setting}`])
   }
 }
 
-/** A station on an interface: sees every frame that arrives there, and sends any. */
+/** Captures every Ethernet frame that arrives on an interface, and can inject arbitrary frames. */
 export class Tap {
   readonly #process: ChildProcess
   readonly #frames: Uint8Array[] = []
   #unsent = 0
   readonly ready: Promise<void>
 
-  /** `enter`: a command that runs what follows it in another namespace; without, it is in this process's. */
+  /**
+   * Opens a tap on the named interface. `wrapper` is a command prefix that enters another namespace; by default this
+   * process's namespace is used.
+   */
   constructor(name: string, enter: readonly string[] = []) {
     const command = [...enter, buildTool('test/lab/tap.c'), name]
     const child = spawn(command[0] ?? '', command.slice(1), { stdio: ['pipe', 'pipe', 'inherit'] })
@@ -108,12 +122,14 @@ export class Tap {
     this.#process.stdin?.write(`${toHex(frame)}\n`)
   }
 
-  /** The frames since the last call. */
+  /** Removes and returns the frames captured since the last call. */
   take(): Uint8Array[] {
     return this.#frames.splice(0)
   }
 
-  /** Waits until all is sent and nothing has come for `quietMs`, and takes what came before. */
+  /**
+   * Waits until all frames are sent and none has arrived for `quietMs`, then removes and returns the captured frames.
+   */
   async settle(quietMs = 100): Promise<Uint8Array[]> {
     await until(() => this.#unsent === 0, 'frames to be sent')
     for (let seen = -1; seen < this.#frames.length; ) {
@@ -123,7 +139,7 @@ export class Tap {
     return this.take()
   }
 
-  /** Waits until `count` frames have come, for at most `timeoutMs`, and takes them. */
+  /** Waits up to `timeoutMs` until `count` frames have arrived, then removes and returns all captured frames. */
   async expect(count: number, timeoutMs = 5000): Promise<Uint8Array[]> {
     await until(() => this.#frames.length >= count, `${count} frames`, timeoutMs)
     return this.take()
@@ -136,16 +152,18 @@ export class Tap {
   }
 }
 
-/** Waits for something that another process or the kernel does; throws with its name if it never comes. */
+/** Polls until the condition holds. Throws with `description` after `timeoutMs`. */
 export async function until(happened: () => boolean, what: string, timeoutMs = 5000): Promise<void> {
   const deadline = performance.now() + timeoutMs
   while (!happened()) {
-    if (performance.now() > deadline) throw new Error(`waited ${timeoutMs} ms in vain for ${what}`)
+    if (performance.now() > deadline) throw new Error(`timed out after ${timeoutMs} ms waiting for ${what}`)
     await sleep(5)
   }
 }
 
-/** Stops a process, and waits until every thread of it stands still: the signal alone is a promise. */
+/**
+ * Sends SIGSTOP to a process and waits until all of its threads have stopped, because signal delivery is asynchronous.
+ */
 export async function freeze(pid: number): Promise<void> {
   process.kill(pid, 'SIGSTOP')
   const threads = `/proc/${pid}/task`

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Neighbour discovery against the kernel and its tools; wire-ndp.test.ts runs this file in a namespace. */
+/**
+ * Tests NDP with the responder against the Linux kernel and its tools. responder-ndp.test.ts runs this file in a
+ * network namespace.
+ */
 import assert from 'node:assert/strict'
 import { execFile, execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -18,7 +21,7 @@ const VIP = '2001:db8::1'
 const STATION = '02:00:00:00:00:ff'
 const CLIENT = '2001:db8::9/64'
 
-/** A wire whose near end speaks IPv6. */
+/** Creates a veth pair with IPv6 enabled on the near end. */
 function wire6(near: string, far: string): void {
   wire(near, far)
   enableIpv6(near)
@@ -34,7 +37,7 @@ const question = (fields: Partial<Solicitation> = {}): Uint8Array =>
     linkLayer: STATION,
     ...fields,
   })
-/** Advertisements of the address among what a station heard. */
+/** Returns the neighbor advertisements for the Service address among the frames. */
 const advertisements = (frames: readonly Uint8Array[]) =>
   frames.map((frame) => decode(frame)).filter((f) => 'type' in f && f.type === 'advertisement' && f.target === VIP)
 
@@ -45,7 +48,7 @@ async function isAnswered(tap: Tap): Promise<boolean> {
   return heard.some((frame) => 'destination' in frame && frame.destination === STATION)
 }
 
-test('a kernel keeps its entry through ageing: every probe is answered, and no packet is lost', async () => {
+test('the responder replies to every unreachability probe, so a Linux client loses no packet as its entry ages', async () => {
   const client = await Client.open()
   wire6('near', 'far')
   const mac = macOf('near')
@@ -65,12 +68,12 @@ test('a kernel keeps its entry through ageing: every probe is answered, and no p
   assert.equal(frames.filter((frame) => frame[12] === 0x86 && frame[20] === 17).length, 300, 'datagrams that arrived')
   const asked = frames.map((frame) => decode(frame)).filter((f) => 'type' in f && f.type === 'solicitation')
   const probes = asked.filter((f) => 'destinationIp' in f && f.destinationIp === VIP && f.destination === mac)
-  assert.ok(probes.length >= 3, `${probes.length} probes sent to us alone`)
+  assert.ok(probes.length >= 3, `${probes.length} unicast probes`)
   assert.ok(states.has('REACHABLE') && !states.has('FAILED') && !states.has('INCOMPLETE'), [...states].join())
   assert.match(client.neighbor(VIP), new RegExp(`lladdr ${mac} `))
 })
 
-test('a kernel that has the address at another station hears the announcement and comes to us', async () => {
+test("an unsolicited neighbor advertisement overrides a Linux client's existing neighbor entry", async () => {
   const client = await Client.open()
   wire6('near', 'far')
   const mac = macOf('near')
@@ -80,7 +83,7 @@ test('a kernel that has the address at another station hears the announcement an
   await until(() => client.neighbor(VIP).includes(`lladdr ${mac}`), 'the new neighbour entry')
 })
 
-test('a kernel that takes our address finds that it is taken, and we hear of it', async () => {
+test('a Linux host fails duplicate address detection for a claimed address, and the responder reports the conflict', async () => {
   const client = await Client.open()
   wire6('near', 'far')
   client.take('far', CLIENT)
@@ -88,13 +91,16 @@ test('a kernel that takes our address finds that it is taken, and we hear of it'
   const responder = await startResponder([VIP])
   client.run('ip', 'address', 'add', `${VIP}/64`, 'dev', 'far')
   const state = () => client.run('ip', '-6', 'address', 'show', 'dev', 'far', 'to', VIP)
-  await until(() => !/tentative(?! dadfailed)/.test(state().replace('dadfailed tentative', '')), 'the end of the check')
+  await until(
+    () => !/tentative(?! dadfailed)/.test(state().replace('dadfailed tentative', '')),
+    'duplicate address detection to finish',
+  )
   assert.match(state(), /dadfailed/)
   const { details: said } = JSON.parse(await responder.says('"conflict"'))
   assert.deepEqual([said.ip, said.mac, said.link], [VIP, stranger, 'near'])
 })
 
-test('ndisc6 and arping find the address', async () => {
+test("ndisc6 and arping resolve the responder's addresses", async () => {
   const client = await Client.open()
   wire6('near', 'far')
   const mac = macOf('near')
@@ -107,7 +113,7 @@ test('ndisc6 and arping find the address', async () => {
 
 const ours = (frame: Uint8Array) => frame[12] === 0x08 || frame[54] === 136
 
-test('tshark has nothing to complain about in any frame that we send', async () => {
+test('tshark finds no problem in any frame that the responder sends', async () => {
   wire6('near', 'far')
   const tap = await startTap('far')
   await startResponder([VIP])
@@ -135,13 +141,13 @@ test('tshark has nothing to complain about in any frame that we send', async () 
   }
 })
 
-/** The link-local address of an interface that has no other. */
+/** Returns the link-local address of an interface that has no other IPv6 address. */
 function linkLocalOf(name: string): string {
   const [link] = JSON.parse(execFileSync('ip', ['-6', '-json', 'address', 'show', name], { encoding: 'utf8' }))
   return link.addr_info[0].local
 }
 
-test('advertisements that nobody asked for: five rounds, 1.1 s apart', async () => {
+test('the responder sends five unsolicited neighbor advertisements, 1.1 s apart', async () => {
   wire6('near', 'far')
   const tap = await startTap('far')
   const startedMs = performance.now()
@@ -156,12 +162,13 @@ test('advertisements that nobody asked for: five rounds, 1.1 s apart', async () 
   assert.deepEqual(advertisements(await tap.settle(1500)), [])
 })
 
-test('an interface that appears later is answered on once its link-local address is in use', async () => {
+test('the NDP responder starts replying on a new interface once its link-local address is usable', async () => {
   wire('near', 'far')
   const responder = await startResponder([VIP])
   await responder.says('nothing answers NDP for 2001:db8::1')
   wire('late', 'later')
-  execFileSync('sysctl', ['-qw', 'net.ipv6.conf.late.disable_ipv6=0']) // and is checked for duplicates first
+  // Its link-local address goes through duplicate address detection first.
+  execFileSync('sysctl', ['-qw', 'net.ipv6.conf.late.disable_ipv6=0'])
   const tap = await startTap('later')
   await responder.says('created NDP responder')
   await until(() => advertisements(tap.take()).length > 0, 'the announcement')
@@ -171,7 +178,7 @@ test('an interface that appears later is answered on once its link-local address
   assert.equal(await isAnswered(tap), false)
 })
 
-test('after SIGSTOP longer than the limit: silence until confirmed; SIGTERM ends it', async () => {
+test('after a long SIGSTOP, the NDP responder sends nothing until confirmed, and it stops on SIGTERM', async () => {
   wire6('near', 'far')
   const tap = await startTap('far')
   const responder = await startResponder([VIP])
@@ -190,7 +197,7 @@ test('after SIGSTOP longer than the limit: silence until confirmed; SIGTERM ends
   assert.equal(await isAnswered(tap), false)
 })
 
-test('CAP_NET_RAW alone is enough', async () => {
+test('the NDP responder needs only CAP_NET_RAW', async () => {
   wire6('near', 'far')
   const tap = await startTap('far')
   const only = ['setpriv', '--bounding-set', '-all,+net_raw', '--inh-caps', '-all,+net_raw']
@@ -198,7 +205,7 @@ test('CAP_NET_RAW alone is enough', async () => {
   assert.equal(await isAnswered(tap), true)
 })
 
-test('where the kernel has no memory for filters and memberships, questions are answered all the same', async () => {
+test('the NDP responder replies even if the kernel has no memory for filters and group memberships', async () => {
   wire6('near', 'far')
   execFileSync('sysctl', ['-qw', 'net.core.optmem_max=50'])
   cleanUps.push(() => execFileSync('sysctl', ['-qw', 'net.core.optmem_max=131072']))
@@ -206,14 +213,15 @@ test('where the kernel has no memory for filters and memberships, questions are 
   await startResponder([VIP])
   assert.equal(await isAnswered(tap), true)
   const [link] = JSON.parse(execFileSync('ip', ['-details', '-json', 'link', 'show', 'near'], { encoding: 'utf8' }))
-  assert.equal(link.allmulti, 1, 'every group is listened to')
+  assert.equal(link.allmulti, 1, 'the interface falls back to all-multicast mode')
 })
 
-test('a switch that snoops on memberships lets the questions through', async () => {
+test("the responder's group membership makes an MLD-snooping switch forward solicitations", async () => {
   ip('link', 'add', 'middle', 'type', 'bridge', 'mcast_snooping', '1', 'mcast_query_response_interval', '50')
   cleanUps.push(() => ip('link', 'del', 'middle'))
-  enableIpv6('middle') // to ask for memberships it needs an address
-  ip('link', 'set', 'middle', 'up', 'type', 'bridge', 'mcast_querier', '1') // believed after the interval
+  enableIpv6('middle') // An MLD querier needs an address.
+  // The querier takes effect after the response interval.
+  ip('link', 'set', 'middle', 'up', 'type', 'bridge', 'mcast_querier', '1')
   wire('near', 'port1')
   wire('far', 'port2')
   for (const port of ['port1', 'port2']) ip('link', 'set', port, 'master', 'middle')
@@ -229,16 +237,16 @@ test('a switch that snoops on memberships lets the questions through', async () 
   }
   let isSnooping = false
   for (let i = 0; i < 100 && !isSnooping; i++) isSnooping = !(await passes(other))
-  assert.ok(isSnooping, 'the bridge keeps back what nobody has joined')
+  assert.ok(isSnooping, 'the bridge filters groups that no host has joined')
   assert.equal(await passes(question()), false)
   await startResponder([VIP])
   let isHeard = false
   for (let i = 0; i < 20 && !isHeard; i++) isHeard = await isAnswered(tap)
-  assert.ok(isHeard, 'the bridge has heard of the membership')
+  assert.ok(isHeard, 'the bridge has learned the membership')
   assert.equal(await passes(other), false)
 })
 
-/** A capture file of Ethernet frames (libpcap 2.4). */
+/** Encodes Ethernet frames as a capture file in libpcap 2.4 format. */
 function pcap(frames: readonly Uint8Array[]): Uint8Array {
   const header = Buffer.alloc(24)
   header.writeUInt32LE(0xa1b2_c3d4, 0)

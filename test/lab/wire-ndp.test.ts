@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from './wire-namespace.ts'
 
-test('neighbour discovery on a real wire (wire-ndp-cases.ts, in a network namespace)', () =>
+test('the NDP responder interoperates with the Linux kernel on a veth pair', () =>
   runTestsInNamespace(join(import.meta.dirname, 'wire-ndp-cases.ts')))
 
-test('the groups of IPv6 addresses (wire-groups-cases.ts, in a network namespace)', () =>
+test('the NDP fast path joins the solicited-node multicast groups of its addresses', () =>
   runTestsInNamespace(join(import.meta.dirname, 'wire-groups-cases.ts')))

@@ -3,5 +3,5 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runTestsInNamespace } from './wire-namespace.ts'
 
-test('the responder on a real wire (wire-cases.ts, in a network namespace)', () =>
+test('the ARP responder announces and replies on a veth pair', () =>
   runTestsInNamespace(join(import.meta.dirname, 'wire-cases.ts')))

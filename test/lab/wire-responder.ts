@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A process with nothing but the responder, for the tests of the wire: `wire-responder.ts IP [INTERFACE…]`.
- * Prints a line of JSON per log line and event; SIGTERM withdraws and ends it; SIGUSR1 confirms after a pause.
+ * Child process that runs only the layer 2 responder, for packet-level tests. Usage: `responder-process.ts IP
+ * [INTERFACE…]`. It prints one JSON line per log entry and event. SIGTERM withdraws the address and exits, and SIGUSR1
+ * confirms the claim after a pause.
  */
 
 import { Responder } from '../../src/l2/responder.ts'
@@ -19,7 +20,7 @@ try {
     links: openLinks(),
     clock: systemClock,
     log,
-    excludeInterfaces: [/^(far|later)$/], // the stations' ends of the wires
+    excludeInterfaces: [/^(far|later)$/], // These are the taps' ends of the veth pairs.
   })
   responder.onSuspended((pausedMs) => log.warn('suspended', { details: { pausedMs, counters: responder.counters() } }))
   responder.onConflict((conflict) => log.warn('conflict', { details: conflict }))

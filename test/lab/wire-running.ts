@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The responder as a process of its own (wire-responder.ts), and what else the tests of the wire start and stop. */
+/**
+ * Fixture for the responder's packet-level tests: starts responder-process.ts, taps and veth pairs, and removes them
+ * after each test.
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -9,7 +12,7 @@ import { ip, makeWire, Tap, until } from './wire-namespace.ts'
 
 export const PROGRAM = [process.execPath, join(import.meta.dirname, 'wire-responder.ts')]
 
-/** Undone after each test, last first. */
+/** Cleanup functions that run after each test, in reverse order. */
 export const cleanUps: (() => unknown)[] = []
 afterEach(async () => {
   for (const cleanUp of cleanUps.splice(0).toReversed()) await cleanUp()
@@ -28,7 +31,7 @@ export class Running {
   }
 
   async says(text: string): Promise<string> {
-    await until(() => this.lines.some((line) => line.includes(text)), `the responder to say '${text}'`, 10_000)
+    await until(() => this.lines.some((line) => line.includes(text)), `the responder to log '${text}'`, 10_000)
     return this.lines.find((line) => line.includes(text)) ?? ''
   }
 
@@ -39,14 +42,17 @@ export class Running {
   }
 }
 
-/** A responder for an address, on all interfaces or those named after it. */
+/**
+ * Starts a responder process and waits until it is ready. `args` holds the address and optionally the interfaces to
+ * restrict it to.
+ */
 export async function startResponder(args: readonly string[], prefix: readonly string[] = []): Promise<Running> {
   const running = new Running([...prefix, ...PROGRAM, ...args])
   await running.says('"ready"')
   return running
 }
 
-/** A station on an interface, until the end of the test. */
+/** Opens a tap on an interface. It is closed after the test. */
 export async function startTap(name: string): Promise<Tap> {
   const tap = new Tap(name)
   cleanUps.push(() => tap.close())
@@ -54,7 +60,7 @@ export async function startTap(name: string): Promise<Tap> {
   return tap
 }
 
-/** A veth pair without IPv6, until the end of the test. */
+/** Creates a veth pair without IPv6. It is deleted after the test. */
 export function wire(near: string, far: string): void {
   makeWire(near, far)
   cleanUps.push(() => ip('link', 'del', near))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The example of the guide to zones: who answers for an address while nodes die and return. Run by zones.test.ts. */
+/**
+ * Tests the layer 2 example of the zones guide: which node announces an address as nodes fail and return. zones.test.ts
+ * runs this file.
+ */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
@@ -14,7 +17,7 @@ const ROOT = join(import.meta.dirname, '../..')
 const NODES = ['node-1', 'node-2', 'node-3', 'node-4']
 const ZONES = { 'zone-a': ['node-1', 'node-2'], 'zone-b': ['node-3', 'node-4'] }
 
-/** The controller and all speakers run on the example. */
+/** Starts the controller and all speakers on the example's manifests. */
 async function startExample(): Promise<FailoverScene> {
   const scene = await buildScene({ nodes: NODES, example: join(ROOT, 'examples/zones') })
   const place = ['--manifests', scene.manifests, '--run-dir', join(scene.manifests, '../run-controller')]
@@ -28,17 +31,17 @@ async function addressOf(scene: FailoverScene, service: string): Promise<string>
   return await until(read, () => `${service} got no address`, 20_000)
 }
 
-/** The node that alone answers for the address of the prober. */
+/** Waits until the prober's address has a sole owner and returns that node. */
 async function answererAt(scene: FailoverScene, prober: Prober): Promise<string> {
   const mac = await until(
     () => prober.record.latestAnswer(prober.ips[0] ?? '')?.mac,
-    () => 'nobody answers',
+    () => 'no node replies',
   )
   await prober.settled(mac)
   return NODES.find((node) => scene.macOf(node) === mac) ?? mac
 }
 
-/** A node loses its power. Resolves to the one that answers then. */
+/** Simulates a power failure of a node and returns the node that takes over. */
 async function die(scene: FailoverScene, node: string, { prober, t }: { prober: Prober; t: TestContext }) {
   const diedMs = monotonicMs()
   await scene.setCable(node, 'down')
@@ -49,22 +52,22 @@ async function die(scene: FailoverScene, node: string, { prober, t }: { prober: 
   return next
 }
 
-test('an address stays in its zone while a node lives there, moves to the other zone, and returns', async (t) => {
+test('an address stays in its zone while a node there is alive, then moves to the other zone and fails back', async (t) => {
   const scene = await startExample()
   const prober = await probe(scene, [await addressOf(scene, 'shop')])
   const other = await probe(scene, [await addressOf(scene, 'blog')], 'visitor')
   const first = await answererAt(scene, prober)
-  assert.ok(ZONES['zone-a'].includes(first), `${first} answers while all nodes live`)
+  assert.ok(ZONES['zone-a'].includes(first), `${first} announces the address while all nodes are alive`)
   const blogAt = await answererAt(scene, other)
-  assert.ok(ZONES['zone-b'].includes(blogAt), `${blogAt} answers for the address of the other zone`)
+  assert.ok(ZONES['zone-b'].includes(blogAt), `${blogAt} announces the other zone's address`)
 
   const second = await die(scene, first, { prober, t })
   assert.deepEqual([first, second].toSorted(), ZONES['zone-a'])
   const third = await die(scene, second, { prober, t })
-  assert.ok(ZONES['zone-b'].includes(third), `${third} answers when the zone is dead`)
+  assert.ok(ZONES['zone-b'].includes(third), `${third} announces the address while its zone is down`)
 
   await scene.setCable(second, 'up')
   await scene.start(second)
   await prober.settled(scene.macOf(second))
-  assert.equal(await answererAt(scene, other), blogAt, 'nobody in the other zone died')
+  assert.equal(await answererAt(scene, other), blogAt, "the other zone's address did not move")
 })

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScript } from './failover-sandbox.ts'
 
-test('the examples of the guide to zones, with real packets (zones-cases.ts, in a sandbox)', async (context) => {
+test('the layer 2 zones example fails over within and between zones', async (context) => {
   const said = await runScript([join(import.meta.dirname, 'zones-cases.ts')])
   for (const line of said.matchAll(/\S+ answered after \d+ ms/g)) context.diagnostic(line[0])
 })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Objects for tests of the model, with no more said than a test is about. */
+/** Builders of minimal Kubernetes objects for configuration tests. */
 
 import type { KubeObject } from '../../src/lib/object.ts'
 import type { Problem } from '../../src/lib/problem.ts'
@@ -36,12 +36,12 @@ export const pool = (
 export const peer = (name: string, spec: object = {}): KubeObject =>
   metallb('BGPPeer', name, { myASN: 64500, peerASN: 64501, peerAddress: '192.0.2.254', ...spec })
 
-/** The same pool or peer with the annotation metallb.io/replaces. */
+/** Returns a copy of a pool or peer with the annotation metallb.io/replaces set to `names`. */
 export function replacing(object: KubeObject, names: string): KubeObject {
   return { ...object, metadata: { ...object.metadata, annotations: { 'metallb.io/replaces': names } } }
 }
 
-/** A GlobalService in the namespace default. */
+/** Builds a GlobalService in the default namespace. */
 export const globalService = (name: string, spec: object = {}): KubeObject => {
   const object = metallb('GlobalService', name, spec, { namespace: 'default' })
   return { ...object, apiVersion: 'fleet.metallb.io/v1alpha1' }
@@ -53,12 +53,12 @@ export const profile = (name: string, spec: object = {}): KubeObject => metallb(
 export const community = (name: string, ...communities: { name: string; value: string }[]): KubeObject =>
   metallb('Community', name, { communities })
 
-/** A selector for one host, and one that is told apart from it by its operator. */
+/** Builds a label selector that matches nodes with one of these hostnames. */
 export const host = (...names: readonly string[]) => ({
   matchExpressions: [{ key: 'kubernetes.io/hostname', operator: 'In', values: names }],
 })
 
-/** What these objects are together; `model` is null where one of them has an error. */
+/** Loads these objects as a configuration. `model` is null if any of them has an error. */
 export function load(
   ...objects: readonly KubeObject[]
 ): Readonly<{ model: Model | null; problems: readonly Problem[] }> {
@@ -66,7 +66,7 @@ export function load(
   return { model: problems.some(({ severity }) => severity === 'error') ? null : model, problems }
 }
 
-/** `Kind/name field code`, with `warning ` or `transient ` in front where that applies. */
+/** Formats a problem as `Kind/name field code`, prefixed with `warning ` or `transient ` where that applies. */
 export function summarize({ severity, transient, object, field, code }: Problem): string {
   const kind = severity === 'warning' ? 'warning ' : transient ? 'transient ' : ''
   return `${kind}${object.kind}/${object.name} ${field} ${code}`

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A small world to plan in, for tests and benches: each builder fills in what a case does not care about. */
+/**
+ * Builders of planner input for tests and benchmarks. Each provides defaults for the fields that a case does not set.
+ */
 import { parseIp } from '../../src/lib/ip.ts'
 import { formatCidr, parseCidr, rangeOf } from '../../src/lib/prefix.ts'
 import type { BgpAdvertisement, Community, L2Advertisement } from '../../src/model/advertisement.ts'
@@ -13,7 +15,7 @@ import type { Labels, Selector } from '../../src/model/selector.ts'
 import type { Service } from '../../src/model/service.ts'
 import type { World } from '../../src/plan/world.ts'
 
-/** Service `default/web` with one address of the pool `a` below. */
+/** Builds the Service `default/web`, with one address from the default pool `a`. */
 export function service(fields: Partial<Service> & { ips?: readonly string[] } = {}): Service {
   const { ips = ['10.0.0.1'], ...rest } = fields
   return {
@@ -41,7 +43,7 @@ export function service(fields: Partial<Service> & { ips?: readonly string[] } =
   }
 }
 
-/** An endpoint that can serve, on that node. */
+/** Builds a serving endpoint on the given node. */
 export function ready(nodeName: string | null): Endpoint {
   return { nodeName, canServe: true, addresses: 1 }
 }
@@ -106,7 +108,7 @@ export function bgpAd(nodes: Iterable<string>, fields: Partial<BgpAdvertisement>
   }
 }
 
-/** `65000:1`, or `large:65000:1:2`. */
+/** Builds a BGP community from `65000:1` or `large:65000:1:2`. */
 export function community(text: string): Community {
   const numbers = text.replace('large:', '').split(':').map(Number)
   const [a = 0, b = 0, c = 0] = numbers
@@ -115,7 +117,7 @@ export function community(text: string): Community {
     : { type: 'large', global: a, local1: b, local2: c, text: numbers.join(':') }
 }
 
-/** An external peer at an IPv4 address, heard by these nodes. */
+/** Builds an eBGP peer with an IPv4 address, which applies to the given nodes. */
 export function peer(name: string, nodes: Iterable<string>, fields: Partial<Peer> = {}): Peer {
   return {
     name,
@@ -147,13 +149,16 @@ export function peer(name: string, nodes: Iterable<string>, fields: Partial<Peer
 export type Sketch = Readonly<{
   nodes?: readonly Node[]
   pools?: readonly Pool[]
-  /** Advertisements of every pool. */
+  /** Advertisements, which apply to every pool. */
   l2?: readonly L2Advertisement[]
   bgp?: readonly BgpAdvertisement[]
   peers?: readonly Peer[]
 }>
 
-/** Every node has a live speaker; the pool is `a`, 10.0.0.0/8 and 2001:db8::/64, where the sketch has none. */
+/**
+ * Builds a cluster state in which every node has a live speaker. The default pool is `a`, with 10.0.0.0/8 and
+ * 2001:db8::/64.
+ */
 export function world(sketch: Sketch, fields: Partial<World> = {}): World {
   const { nodes = [], pools = [pool('a', '10.0.0.0/8', '2001:db8::/64')], l2 = [], bgp = [], peers = [] } = sketch
   const model: Model = {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Open connections to one Service through 30 random events, without packets. After each event the nodes hear of it one
- * by one, and all connections are asked several times meanwhile. Each node plans with the real functions.
+ * Simulates open connections to one Service through 30 random node and Pod events, without real packets. Nodes learn of
+ * each event one at a time, and every connection sends several packets in between. Each node uses the real planner
+ * functions.
  */
 import { planBgp } from '../../src/plan/bgp.ts'
 import { electL2 } from '../../src/plan/l2.ts'
@@ -10,7 +11,10 @@ import { NodeSegment } from '../../src/plan/segment.ts'
 import { randomOf } from '../fuzz/mutations.ts'
 import { bgpAd, l2Ad, node, peer, service, world } from './sample-world.ts'
 
-/** `bare`: so many nodes lack the program. `routed`: BGP, with a router that divides flows as Linux does (RFC 2992). */
+/**
+ * Parameters of a connection forwarding simulation. `nodesWithoutAgent` nodes do not run the forwarding agent. `routed`
+ * selects BGP, with a router that hashes flows as Linux does (RFC 2992).
+ */
 export type SearchTrial = Readonly<{
   nodes: number
   pods: number
@@ -20,7 +24,10 @@ export type SearchTrial = Readonly<{
   seeds: number
 }>
 
-/** Counts of questions. `elsewhere`: it arrived at a node that does not have the connection. */
+/**
+ * Packet counts of a connection forwarding simulation. `elsewhere` counts packets that arrived at a node that does not
+ * hold the connection.
+ */
 export type SearchTally = { asked: number; elsewhere: number; lost: number }
 
 type Trouble = 'drained' | 'speakerDead' | 'off'
@@ -37,7 +44,7 @@ type Connection = Readonly<{ flow: number; holder: Machine; pod: Pod }>
 
 const EVENTS = 30
 const CONNECTIONS = 200
-/** The share of the connections that clients close and open again between two events. */
+/** Fraction of the connections that clients close and reopen between two events. */
 const TURNOVER = 0.1
 const MOST_TROUBLED = 2
 
@@ -57,7 +64,7 @@ class Run {
   readonly #machines: ReadonlyMap<string, Machine>
   #pods: Pod[]
   #connections: Connection[] = []
-  /** The nodes to which clients or the router send. */
+  /** Nodes to which the clients or the router send traffic. */
   #entries: Machine[] = []
 
   constructor(trial: SearchTrial, seed: number, tally: SearchTally) {
@@ -92,7 +99,7 @@ class Run {
     }
   }
 
-  /** Half of the trouble hits a node that has connections. */
+  /** Fails or recovers a random node. Half of the failures hit a node that receives traffic. */
   #changeNode(): void {
     const all = [...this.#machines.values()]
     const troubled = all.filter(({ trouble }) => trouble !== null)
@@ -108,7 +115,7 @@ class Run {
     this.#connections = this.#connections.filter(({ holder }) => holder !== machine)
   }
 
-  /** A rollout: a Pod comes, another ends, and is gone. */
+  /** Advances a rolling update by one step: adds a Pod, marks one as terminating, or removes it. */
   #changePod(): void {
     const ending = this.#pods.find(({ isEnding }) => isEnding)
     if (ending) this.#pods = this.#pods.filter((pod) => pod !== ending)
@@ -120,12 +127,12 @@ class Run {
     this.#pods.push({ on: this.#pick([...this.#machines.values()].filter(({ trouble }) => !trouble)), isEnding: false })
   }
 
-  /** The nodes hear of the present state in a random order. Traffic follows each node as it hears. */
+  /** Lets the nodes observe the current state in random order. Traffic shifts as each node reacts. */
   #spread(): void {
     const { world: now, endpoints, segment } = this.#present()
     const { owner } = electL2(this.#service, endpoints, now)
     const running = [...this.#machines.values()].filter(({ name }) => now.speakers.has(name))
-    // A speaker that starts has its rules before the others hear of it.
+    // A starting speaker installs its rules before the other nodes learn of it.
     const timed = running.map((one) => ({ one, at: one.hasStarted ? this.#random() : 0 }))
     const shuffled = timed.toSorted((a, b) => a.at - b.at)
     if (this.#trial.routed) this.#entries = this.#entries.filter((one) => running.includes(one))
@@ -182,13 +189,16 @@ class Run {
     }
   }
 
-  /** A packet to a node without power is sent again, so it breaks nothing until the nodes have settled. */
+  /**
+   * Sends one packet per connection. A packet to a powered-off node is retransmitted, so it is not lost until the nodes
+   * have converged.
+   */
   #ask({ isSettled }: Readonly<{ isSettled: boolean }>): void {
     const living = new Set(this.#pods)
     this.#connections = this.#connections.filter(({ flow, holder, pod }) => {
       const entry = this.#entryOf(flow)
       if (!living.has(pod)) return false
-      // Without the program a node breaks what it gets, as it does today. No choice of others can help that.
+      // A node without the agent breaks every unknown connection that it receives, regardless of what other nodes do.
       if (entry?.isBare && entry !== holder) return false
       if (!entry || entry.trouble === 'off') return true
       let at = entry
@@ -203,7 +213,7 @@ class Run {
 
   #pick<One>(some: readonly One[]): One {
     const one = some[Math.floor(this.#random() * some.length)]
-    if (one === undefined) throw new RangeError('there is nothing to choose from')
+    if (one === undefined) throw new RangeError('cannot pick from an empty list')
     return one
   }
 }

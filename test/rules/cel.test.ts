@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Each CEL rule of the CRDs, which an API server evaluates, is enforced for files where they are parsed, so that no interpreter
- * of CEL is needed. A rule that is added to a CRD has to be added here, with what it refuses and what it takes.
+ * Checks that the manifest parser enforces every CEL validation rule of the CRDs, so that validating files needs no CEL
+ * interpreter. A rule that is added to a CRD must also be added here, with valid and invalid example objects.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -14,7 +14,10 @@ import { ROOT } from './tree.ts'
 
 type Found = Readonly<{ place: string; rule: string }>
 
-/** Every rule of every kind and version: `Kind path`, and the rule on one line. */
+/**
+ * All CEL rules of all CRD kinds and versions, each with its field path (`Kind field ...`) and its expression on one
+ * line.
+ */
 const rules: readonly Found[] = readCrds(ROOT).flatMap(({ kind, schema }) => [...rulesIn(schema, kind)])
 
 function* rulesIn(schema: unknown, place: string): Generator<Found> {
@@ -176,17 +179,20 @@ const ENFORCED: readonly Row[] = [
   },
 ]
 
-/** `oldSelf`: what may not change. A file has no former version, and only speakers write objects of these kinds. */
+/**
+ * Reports whether a CEL rule is a transition rule (`oldSelf`), which makes a field immutable. The parser skips these: a
+ * file has no previous version, and only speakers write objects of the affected kinds.
+ */
 const isTransition = ({ rule }: Found): boolean => rule === 'self == oldSelf'
 const WRITTEN_BY_US = /^(?:ServiceBGPStatus|ServiceL2Status) status /
 
-test('the table has every rule of the CRDs, and no other', () => {
+test('the table of test cases covers exactly the CEL rules of the CRDs', () => {
   const enforced = rules.filter((found) => !isTransition(found)).map(({ place, rule }) => `${place}: ${rule}`)
   assert.deepEqual(enforced.toSorted(), ENFORCED.map(({ place, rule }) => `${place}: ${rule}`).toSorted())
   for (const found of rules.filter(isTransition)) assert.match(found.place, WRITTEN_BY_US)
 })
 
-/** Codes of the errors that an object from a file has, beside a pool that fits all. */
+/** Returns the error codes from validating a manifest object together with a pool that covers all test addresses. */
 function errorsOf(object: ReturnType<typeof peer>): readonly string[] {
   const structure = validateStructure(object)
   const objects = structure.ok ? [structure.object, pool('all', ['10.0.0.0/8', '2001:db8::/32'])] : []
@@ -197,7 +203,7 @@ function errorsOf(object: ReturnType<typeof peer>): readonly string[] {
 }
 
 for (const { place, rule, code, refused, taken } of ENFORCED) {
-  test(`${place}: ${rule.slice(0, 60)}`, () => {
+  test(`manifest validation enforces the CEL rule on ${place}: ${rule.slice(0, 60)}`, () => {
     for (const object of refused) assert.deepEqual(errorsOf(object), [code], JSON.stringify(object.spec))
     for (const object of taken) assert.deepEqual(errorsOf(object), [], JSON.stringify(object.spec))
   })

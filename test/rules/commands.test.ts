@@ -24,7 +24,7 @@ function help(program: string): string {
   return text
 }
 
-test('every command on a page exists, with its flags and files', () => {
+test('every command in the documentation exists, including its flags and file arguments', () => {
   const targets = new Set([...read('Makefile').matchAll(/^([a-z-]+):.*##/gm)].map((match) => match[1] ?? ''))
   const problems = pages.flatMap((page) =>
     commandsOf(read(page)).flatMap((line) =>
@@ -34,16 +34,20 @@ test('every command on a page exists, with its flags and files', () => {
   assert.deepEqual(problems, [])
 })
 
-test('the README shows how to try it and how to test it', () => {
+test('README.md shows make demo and make test', () => {
   const commands = commandsOf(read('README.md'))
-  for (const command of ['make demo', 'make test']) assert.ok(commands.includes(command), `README.md lacks ${command}`)
+  for (const command of ['make demo', 'make test'])
+    assert.ok(commands.includes(command), `README.md does not show ${command}`)
 })
 
-test('every program answers --help, and all of them together --version', () => {
+test('metallb and its subcommands support --help, and --version prints the package version', () => {
   for (const program of ['', 'controller', 'speaker', 'check']) assert.match(help(program), /^Usage: metallb/)
   const { version }: { version: string } = JSON.parse(read('package.json'))
   assert.deepEqual(metallb('--version').stdout, `${version}\n`)
-  assert.ok(read('bin/kubectl-metallb').includes(`\nVERSION=${version}\n`), 'the plugin has the same version')
+  assert.ok(
+    read('bin/kubectl-metallb').includes(`\nVERSION=${version}\n`),
+    'bin/kubectl-metallb must have the version of package.json',
+  )
 })
 
 const KNOWN: Known = {
@@ -52,32 +56,32 @@ const KNOWN: Known = {
   help: (program) => (program === 'fly' ? '' : 'Usage: metallb\n  --help\n  --manifests <dir>'),
 }
 const CASES: [string, string, RegExp | null][] = [
-  ['a target', 'make demo', null],
-  ['a target with a variable', 'make demo DEMO=--keep', null],
-  ['no target', 'make coffee', /no target coffee/],
-  ['a program', 'bin/metallb controller --manifests DIR', null],
-  ['a program that there is not', 'bin/metallb fly', /no program fly/],
-  ['a flag that there is not', 'bin/metallb controller --manifest DIR --fast', /no flag --fast/],
-  ['a flag of metallb itself', 'metallb --version', /no flag --version/],
-  ['an environment before it', 'CI=true make test', null],
-  ['a file', 'cat examples/basics', null],
-  ['a file that there is not', 'cat examples/bassics', /no examples\/bassics/],
-  ['a program of the system', 'sudo ip link', null],
-  ['an unknown program', 'frobnicate now', /frobnicate is no command/],
-  ['the second of two', 'cd x && make coffee', /no target coffee/],
-  ['the end of a pipe', 'make test | frobnicate', /frobnicate is no command/],
-  ['the head of a loop', 'for node in a b; do', null],
-  ['a remark', 'make test # or make coffee', null],
+  ['an existing make target', 'make demo', null],
+  ['a make target with a variable', 'make demo DEMO=--keep', null],
+  ['an unknown make target', 'make coffee', /no target coffee/],
+  ['a metallb subcommand', 'bin/metallb controller --manifests DIR', null],
+  ['an unknown metallb subcommand', 'bin/metallb fly', /no program fly/],
+  ['an unknown subcommand flag', 'bin/metallb controller --manifest DIR --fast', /no flag --fast/],
+  ['a top-level flag that the help text does not list', 'metallb --version', /no flag --version/],
+  ['an environment variable before the command', 'CI=true make test', null],
+  ['an existing file argument', 'cat examples/basics', null],
+  ['a missing file argument', 'cat examples/bassics', /no examples\/bassics/],
+  ['a system command', 'sudo ip link', null],
+  ['an unknown command', 'frobnicate now', /frobnicate is no command/],
+  ['an error in the second command of a list', 'cd x && make coffee', /no target coffee/],
+  ['an unknown command at the end of a pipeline', 'make test | frobnicate', /frobnicate is no command/],
+  ['the header of a for loop', 'for node in a b; do', null],
+  ['an unknown make target inside a comment', 'make test # or make coffee', null],
 ]
 for (const [name, line, expected] of CASES) {
-  test(`${name}: ${expected === null ? 'right' : 'wrong'}`, () => {
+  test(`checkCommandLine ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
     const problems = commandProblems(line, KNOWN)
     if (expected === null) assert.deepEqual(problems, [])
     else assert.match(problems.join('\n'), expected)
   })
 }
 
-test('commands are the lines of sh blocks and what follows the prompt in console blocks', () => {
+test('extractCommands returns the lines of sh blocks and the prompt lines of console blocks', () => {
   const page = '```sh\n# a remark\nmake \\\n  demo\n```\n```console\n$ make test\noutput\n```\n```yaml\nmake: no\n```\n'
   assert.deepEqual(commandsOf(page), ['make demo', 'make test'])
 })

@@ -1,7 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Commands that a page tells its reader to type: each must be one that exists, with flags and files that exist. */
+/**
+ * Checks the shell commands shown in Markdown documentation: each command, flag and repository file that they name must
+ * exist.
+ */
 
-/** What there is, as the test found it. `help` is empty for a program that there is not. */
+/**
+ * The make targets, files and help texts against which documented commands are checked. `help` returns an empty string
+ * for an unknown subcommand.
+ */
 export type Known = Readonly<{
   targets: ReadonlySet<string>
   exists(path: string): boolean
@@ -10,10 +16,10 @@ export type Known = Readonly<{
 
 const FENCE = /^[ \t]*```(\w*)[^\n]*\n([\s\S]*?)^[ \t]*```/gm
 const SHELLS = new Set(['sh', 'bash', 'shell'])
-/** The head and the end of a loop. Its body has lines of its own. */
+/** Matches the header and the end of a shell `for` loop. The loop body is checked as separate commands. */
 const LOOP = /^(?:for \w+ in .*|do|done)$/
 const METALLB = new Set(['bin/metallb', './bin/metallb', 'dist/metallb', './dist/metallb', 'metallb'])
-/** Programs of the system that pages may use; their arguments are theirs to judge. */
+/** System commands that the documentation may use. Their arguments are not checked. */
 const SYSTEM = new Set(
   'apt-get base64 cat cd cosign cp ctr curl cut echo git grep gunzip helm ip jq kill kubectl ls mkdir nft node npm nsenter ping skopeo sleep sort ssh sysctl tail tcpdump tee watch'.split(
     ' ',
@@ -21,7 +27,10 @@ const SYSTEM = new Set(
 )
 const OWN_FILE = /^(?:\.\/)?(?:bin|deploy|docs|examples|lab|src|test|tools)\/[\w./-]+$/
 
-/** Lines of `sh` blocks, and what follows `$ ` in `console` blocks, where all else is output. */
+/**
+ * Extracts the shell commands from Markdown: all lines of `sh` blocks, and the lines after a `$ ` prompt in `console`
+ * blocks, where other lines are output.
+ */
 export function commandsOf(markdown: string): string[] {
   return [...markdown.matchAll(FENCE)].flatMap(([, language = '', body = '']) => {
     const lines = body
@@ -33,7 +42,7 @@ export function commandsOf(markdown: string): string[] {
   })
 }
 
-/** What is wrong with one command line; each part of a pipe or a list is looked at. */
+/** Returns a message for each problem in a shell command line. Every command of a pipeline or list is checked. */
 export function commandProblems(line: string, known: Known): string[] {
   return line
     .replace(/\s+#\s.*$/, '')
@@ -49,7 +58,7 @@ function partProblems(part: string, known: Known): string[] {
   if (LOOP.test(part)) return []
   const [program = '', ...args] = words
   const files = args.filter((arg) => OWN_FILE.test(arg) && !known.exists(arg))
-  return [...files.map((file) => `there is no ${file}`), ...programProblems(program, args, known)]
+  return [...files.map((file) => `there is no ${file} in the repository`), ...programProblems(program, args, known)]
 }
 
 function programProblems(program: string, args: readonly string[], known: Known): string[] {
@@ -60,14 +69,18 @@ function programProblems(program: string, args: readonly string[], known: Known)
   if (METALLB.has(program)) return flagProblems(args, known)
   const ours = OWN_FILE.test(program)
   if (ours ? known.exists(program) : SYSTEM.has(program) || program === '') return []
-  return [ours ? `there is no ${program}` : `${program} is no command that this rule knows`]
+  return [
+    ours
+      ? `there is no ${program} in the repository`
+      : `${program} is not a known command; if it is a system command, add it to SYSTEM_COMMANDS`,
+  ]
 }
 
 function flagProblems(args: readonly string[], known: Known): string[] {
   const [first = ''] = args
   const name = first.startsWith('-') ? '' : first
   const help = known.help(name)
-  if (help === '') return [`metallb has no program ${name}`]
+  if (help === '') return [`metallb has no subcommand ${name}`]
   const flags = args.flatMap((arg) => /^--[a-z-]+/.exec(arg) ?? [])
   return flags.filter((flag) => !help.includes(flag)).map((flag) => `metallb ${name} has no flag ${flag}`)
 }

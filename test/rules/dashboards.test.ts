@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The dashboards of the chart: they name metrics that exist, and no panel hides another. */
+/** Checks the chart's Grafana dashboards: they query only metrics that exist, and their panels do not overlap. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { labelQueries, type Panel, readDashboard } from '../../lab/dashboard.ts'
@@ -16,14 +16,14 @@ const metrics = [...read('docs/metrics.md').matchAll(ROW)].flatMap(([, name = ''
 })
 const listed = new Set(metrics)
 
-/** Names of the grid's cells that a panel covers. */
+/** Returns the coordinates ("x y") of the grid cells that a Grafana panel covers. */
 function cells({ gridPos }: Panel): string[] {
   assert.ok(gridPos)
   const { x, y, w, h } = gridPos
   return Array.from({ length: w * h }, (_, at) => `${x + (at % w)} ${y + Math.floor(at / w)}`)
 }
 
-test('there are two, and each has a link to the other', () => {
+test('the chart has an overview and a routers dashboard that link to each other', () => {
   const [first, second] = dashboards
   assert.deepEqual([first?.uid, second?.uid], ['metallb-overview', 'metallb-routers'])
   assert.deepEqual([first?.links?.[0]?.url, second?.links?.[0]?.url], [`/d/${second?.uid}`, `/d/${first?.uid}`])
@@ -31,7 +31,7 @@ test('there are two, and each has a link to the other', () => {
 
 for (const dashboard of dashboards) {
   const { title, panels } = dashboard
-  test(`${title}: every query selects a listed metric of the chosen cluster`, () => {
+  test(`dashboard ${title}: every query uses a documented metric and filters by the selected cluster`, () => {
     const queries = panels.flatMap(({ targets }) => targets.map(({ expr }) => expr))
     for (const expr of queries) {
       const selectors = [...expr.matchAll(/\b(\w+)(?=\{)/g)].map(([, name = '']) => name)
@@ -42,7 +42,7 @@ for (const dashboard of dashboards) {
     for (const { series } of labelQueries(dashboard)) assert.ok(listed.has(series), series)
   })
 
-  test(`${title}: every panel has an id, a description and a place of its own`, () => {
+  test(`dashboard ${title}: every panel has a sequential id and a description, and overlaps no other panel`, () => {
     assert.deepEqual(
       panels.map(({ id }) => id),
       panels.map((_, at) => at + 1),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A function or class that another folder imports is public: it says what it does, with units and errors. */
+/** Requires a docstring, with units and errors, on every function and class that is imported from another directory. */
 import { posix } from 'node:path'
 
 const DECLARATION = /^export (?:async )?(?:abstract )?(?:function\*?|class) (\w+)/
@@ -7,7 +7,10 @@ const NAMED_IMPORT = /^import\s+(?:type\s+)?\{([^}]*)\}\s*from\s*'([^']+)'/gm
 
 type Sources = ReadonlyMap<string, string>
 
-/** `file name` of everything public that has no docstring, neither above it nor, for a class, at the head of its file. */
+/**
+ * Returns `<file> <name>` for each function or class that another directory imports and that has no docstring. For a
+ * class, a file header comment is sufficient.
+ */
 export function undocumented(sources: Sources): string[] {
   const wanted = publicNames(sources)
   return [...sources].flatMap(([path, source]) =>
@@ -17,7 +20,7 @@ export function undocumented(sources: Sources): string[] {
   )
 }
 
-/** `file name` of what is imported across folders. */
+/** Returns `<file> <name>` for each name that is imported from another directory. */
 function publicNames(sources: Sources): Set<string> {
   const names = new Set<string>()
   for (const [path, source] of sources) {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Every code that a user can meet has one section in docs/errors.md, and every section has a code. */
+/**
+ * Checks that every user-visible error code has exactly one section in docs/errors.md, and that every section documents
+ * an existing code.
+ */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -23,7 +26,7 @@ import { files, read } from './tree.ts'
 const PAGE = read('docs/errors.md')
 const sections = [...PAGE.matchAll(/^## `(\w+)`$/gm)].map(([, code]) => code)
 
-/** Two lists may have a word in common; it then means the same in both and is explained once. */
+/** A code may appear in several lists. It then has the same meaning in all of them and is documented once. */
 const LISTS = {
   MODEL_CODES,
   GLOBAL_SERVICE_CODES,
@@ -44,7 +47,7 @@ const LISTS = {
 }
 
 for (const [name, codes] of Object.entries(LISTS)) {
-  test(`each of ${name} is explained in docs/errors.md`, () => {
+  test(`docs/errors.md documents every code in ${name}`, () => {
     assert.deepEqual(
       codes.filter((code) => !sections.includes(code)),
       [],
@@ -52,7 +55,7 @@ for (const [name, codes] of Object.entries(LISTS)) {
   })
 }
 
-test('docs/errors.md explains no code twice, and none that does not exist', () => {
+test('docs/errors.md has no duplicate sections and no sections for unknown codes', () => {
   const known = new Set<string>(Object.values(LISTS).flat())
   assert.deepEqual(
     sections.filter((code, index) => code === undefined || !known.has(code) || sections.indexOf(code) !== index),
@@ -60,7 +63,7 @@ test('docs/errors.md explains no code twice, and none that does not exist', () =
   )
 })
 
-test('each of MODEL_CODES is reported by the model, and tested there', () => {
+test('every code in MODEL_CODES appears in both the sources and the tests of the configuration model', () => {
   const sources = files().filter((path) => path.startsWith('src/model/') && path !== 'src/model/codes.ts')
   const texts = sources.map((path) => ({ tested: path.endsWith('.test.ts'), text: read(path) }))
   const missing = MODEL_CODES.filter((code) => {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** docs/flags.md lists exactly the flags and variables that there are, and says of each what the code says. */
+/**
+ * Checks that docs/flags.md lists exactly the flags and environment variables that the code defines, with the same
+ * defaults.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LAN, WAN } from '../../src/gossip/config.ts'
@@ -36,17 +39,17 @@ const DAEMONS: readonly (readonly [string, Readonly<Record<string, Flag<unknown>
   ['fleet', FLEET_FLAGS],
 ]
 for (const [daemon, flags] of DAEMONS) {
-  test(`docs/flags.md lists the flags of the ${daemon}, each with its default and variable`, () => {
+  test(`docs/flags.md lists every ${daemon} flag with its default and environment variable`, () => {
     const listed = rows.filter(({ of }) => of === daemon || of === 'all' || (of === 'both' && daemon !== 'fleet'))
     assert.deepEqual(listed.map((row) => row.shown).toSorted(), Object.entries(flags).map(expected).toSorted())
   })
 }
 
-test('every line of the table is one that was compared', () => {
+test('every flag row of docs/flags.md has the format that this test parses', () => {
   assert.equal(rows.length, [...PAGE.matchAll(/^\| `-/gm)].length)
 })
 
-test('docs/flags.md lists the variables that have no flag', () => {
+test('docs/flags.md lists the environment variables that have no flag and no effect', () => {
   const listed = [...PAGE.matchAll(VARIABLE)].map(([, name = '', meaning = '']) => `${name}: ${meaning}`)
   const known = Object.entries(IDLE_VARIABLES).map(([name, reason]) => `${name}: ${IDLE}${reason}`)
   assert.deepEqual(listed.toSorted(), known.toSorted())
@@ -59,7 +62,7 @@ function ringRow(variable: (typeof RING_VARIABLES)[number]): string {
   return `${variable.name} LAN \`${lan}\`, WAN \`${wan}\`${variable.zero === 'off' ? ', `0` is off' : ''}`
 }
 
-test('docs/flags.md lists the variables of the member list, with what they are by default', () => {
+test('docs/flags.md lists the MEMBERLIST_* variables with their LAN and WAN defaults', () => {
   const listed = [...PAGE.matchAll(/^\| `(\w+)` \| speaker \| .+; (LAN .+) \|$/gm)]
   assert.deepEqual(
     listed.map(([, name, defaults]) => `${name} ${defaults}`),
@@ -68,7 +71,7 @@ test('docs/flags.md lists the variables of the member list, with what they are b
   assert.equal(listed.length, [...PAGE.matchAll(/^\| `MEMBERLIST_/gm)].length)
 })
 
-test('the file of the member list in docs/flags.md is the LAN preset, whole, and what follows makes it the WAN preset', () => {
+test('the memberlist config file in docs/flags.md equals the LAN preset, and the documented overrides yield the WAN preset', () => {
   const [, text = '', after = ''] = /^```json\n([\s\S]*?)^```\n([\s\S]*)/m.exec(PAGE) ?? []
   assert.deepEqual(parseRingFile(text), { ok: true, gossip: LAN, warnings: [] })
   const others = [...after.matchAll(/`(\w+)`\s(?:(\d+)(?![\dms])|(\d+m?s))/g)].map(([, name = '', count, time]) => {

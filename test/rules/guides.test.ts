@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The table of the guides' blocks is complete, and names tests that exist. */
+/**
+ * Checks that the coverage table lists every code block of the third-party guides and refers only to tests that exist.
+ */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,7 +12,7 @@ import { KINDS, SHOWN } from '../cluster/guide-places.ts'
 const ROOT = join(import.meta.dirname, '../..')
 const numberOf = (id: string) => id.replace(/[ab]$/, '')
 
-test('the table has every block of every guide, once', () => {
+test('the coverage table lists every code block of every guide exactly once', () => {
   const ids = BLOCKS.map(([id]) => id)
   assert.equal(new Set(ids).size, ids.length)
   const all = COUNTS.flatMap((count, guide) => Array.from({ length: count }, (_, at) => `${guide}.${at + 1}`))
@@ -18,9 +20,14 @@ test('the table has every block of every guide, once', () => {
 })
 
 for (const [id, what, , ...places] of BLOCKS) {
-  test(`${id}, ${what}: is shown where the table says`, () => {
+  test(`guide block ${id} (${what}) is covered by the tests that the coverage table lists`, () => {
     assert.ok(places.length > 0)
-    for (const kind of KINDS) assert.equal(SHOWN[kind].has(id), places.includes(kind), `${kind}: a title with ${id}`)
+    for (const kind of KINDS)
+      assert.equal(
+        SHOWN[kind].has(id),
+        places.includes(kind),
+        `${kind}: the coverage table and the test titles disagree about block ${id}`,
+      )
     for (const place of places) {
       if (typeof place === 'string' || !('file' in place)) continue
       assert.ok(readFileSync(join(ROOT, place.file), 'utf8').includes(`'${place.title}'`), JSON.stringify(place))
@@ -28,7 +35,7 @@ for (const [id, what, , ...places] of BLOCKS) {
   })
 }
 
-test('no title names a block that the table does not have', () => {
+test('no test title refers to a guide block that is missing from the coverage table', () => {
   const known = new Set(BLOCKS.map(([id]) => id))
   for (const kind of KINDS) for (const id of SHOWN[kind].keys()) assert.ok(known.has(id), id)
 })

@@ -8,52 +8,52 @@ const isCode = (path: string) =>
   /\.(?:ts|c|h|cjs|mjs|js|sh)$/.test(path) || /^(?:bin|tools|\.ci)\/[a-z-]+$/.test(path) || path === 'Makefile'
 const isText = (path: string) => !/\.png$|^test\/rules\/headers\.test\.ts$/.test(path)
 
-test('every source names its licence', () => {
+test('every source file has the SPDX license header', () => {
   assert.deepEqual(violations(headerProblems, isCode), [])
 })
 
-test('no file names a place of one machine', () => {
+test('no file contains a machine-specific path or registry URL', () => {
   assert.deepEqual(violations(placeProblems, isText), [])
 })
 
-test('no file holds both sides of a merge', () => {
+test('no file contains merge conflict markers', () => {
   assert.deepEqual(violations(mergeProblems, isText), [])
 })
 
 function mergeProblems(path: string, text: string): string[] {
-  return /^(?:<{7}|>{7}) /m.test(text) ? [`${path}: a conflict is not resolved`] : []
+  return /^(?:<{7}|>{7}) /m.test(text) ? [`${path}: contains merge conflict markers`] : []
 }
 
-test('the package is under the Apache licence, and says so', () => {
+test('package.json and LICENSE declare the Apache 2.0 license', () => {
   assert.match(read('package.json'), /"license": "Apache-2\.0"/)
   assert.match(read('LICENSE'), /Apache License\s+Version 2\.0, January 2004/)
 })
 
 const HEADERS: [string, string, boolean][] = [
-  ['in the first line', '// SPDX-License-Identifier: Apache-2.0\nconst x = 1', true],
-  ['below the interpreter', '#!/bin/sh\n# SPDX-License-Identifier: Apache-2.0\n', true],
-  ['further down', 'const x = 1\n// SPDX-License-Identifier: Apache-2.0', false],
-  ['another licence', '// SPDX-License-Identifier: MIT', false],
+  ['on the first line', '// SPDX-License-Identifier: Apache-2.0\nconst x = 1', true],
+  ['after the shebang', '#!/bin/sh\n# SPDX-License-Identifier: Apache-2.0\n', true],
+  ['after the first line of code', 'const x = 1\n// SPDX-License-Identifier: Apache-2.0', false],
+  ['for another license', '// SPDX-License-Identifier: MIT', false],
   ['none', '', false],
 ]
 for (const [name, source, right] of HEADERS) {
-  test(`licence ${name}: ${right ? 'right' : 'wrong'}`, () => {
+  test(`checkLicenseHeader ${right ? 'right' : 'wrong'} a header ${name}`, () => {
     assert.equal(headerProblems('src/a.ts', source).length, right ? 0 : 1)
   })
 }
 
 const PLACES: [string, string, boolean][] = [
-  ["a user's folder", 'cp /home/anna/x .', false],
-  ["root's folder", "read('/root/.npmrc')", false],
-  ['a folder of one build machine', 'cd /work/main', false],
-  ["a company's registry", '"resolved": "https://npm.corp.example/artifactory/x.tgz"', false],
-  ['the public registry', '"resolved": "https://registry.npmjs.org/x/-/x.tgz"', false],
-  ['a folder below another', 'src/work/queue.ts and ./home/x', true],
-  ['a path of every Linux', 'cat /proc/self/status /etc/os-release /tmp/x', true],
-  ['a page', 'https://kubernetes.io/docs', true],
+  ["a user's home directory", 'cp /home/anna/x .', false],
+  ["root's home directory", "read('/root/.npmrc')", false],
+  ['a directory of a build machine', 'cd /work/main', false],
+  ['a corporate npm registry URL', '"resolved": "https://npm.corp.example/artifactory/x.tgz"', false],
+  ['the public npm registry URL', '"resolved": "https://registry.npmjs.org/x/-/x.tgz"', false],
+  ['work and home as parts of relative paths', 'src/work/queue.ts and ./home/x', true],
+  ['standard Linux paths', 'cat /proc/self/status /etc/os-release /tmp/x', true],
+  ['a documentation URL', 'https://kubernetes.io/docs', true],
 ]
 for (const [name, source, right] of PLACES) {
-  test(`${name}: ${right ? 'right' : 'wrong'}`, () => {
+  test(`checkMachineSpecificPaths ${right ? 'right' : 'wrong'} ${name}`, () => {
     assert.equal(placeProblems('a.md', source).length, right ? 0 : 1)
   })
 }

@@ -1,22 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 const LICENCE = 'SPDX-License-Identifier: Apache-2.0'
 
-/** Rule for code in any language: the licence in the first line, or below the `#!`. */
+/**
+ * Checks that a source file in any language has the SPDX license identifier on its first line, or directly after the
+ * shebang.
+ */
 export function headerProblems(_path: string, source: string): string[] {
   const [first = '', second = ''] = source.split('\n')
   return (first.startsWith('#!') ? second : first).includes(LICENCE) ? [] : [`does not begin with ${LICENCE}`]
 }
 
-/** Places that exist on one machine, or in one company, only. */
+/** Patterns of paths and registry URLs that exist only on one machine or inside one company. */
 const ELSEWHERE: readonly RegExp[] = [
   /(?<![\w.~-])\/(?:home|root|work|workspace|Users|mnt)\/[\w.-]+/,
   /https?:\/\/[^\s"')]*\b(?:registry|artifactory|verdaccio|nexus|npmjs|yarnpkg)\b/i,
 ]
 
-/** Rule for every tracked text: a checkout stands alone wherever it lies. */
+/**
+ * Checks that a tracked text file contains no machine-specific path or registry URL, so that a checkout works in any
+ * location.
+ */
 export function placeProblems(_path: string, source: string): string[] {
   return ELSEWHERE.flatMap((pattern) => {
     const found = pattern.exec(source)
-    return found ? [`names ${found[0]}, which is not there on another machine`] : []
+    return found ? [`contains ${found[0]}, which does not exist on other machines`] : []
   })
 }

@@ -6,77 +6,122 @@ import { isTest, isTypeScript, violations } from './tree.ts'
 
 const asked = (path: string) => isTypeScript(path) && !isTest(path) && !path.startsWith('test/')
 
-test('imports point the way that ARCHITECTURE.md draws', () => {
+test('all imports follow the layering in ARCHITECTURE.md', () => {
   assert.deepEqual(violations(importProblems, asked), [])
 })
 
 const CASES: [string, string, string, RegExp | null][] = [
-  ['lib imports lib', 'src/lib/a.ts', "import { b } from './b.ts'", null],
-  ['lib imports model', 'src/lib/a.ts', "import { b } from '../model/b.ts'", /src\/lib imports from nothing only/],
-  ['model imports lib', 'src/model/a.ts', "import { b } from '../lib/b.ts'", null],
-  ['model imports a type of bgp', 'src/model/a.ts', "import type { B } from '../bgp/b.ts'", null],
-  ['model imports a value of bgp', 'src/model/a.ts', "import { b } from '../bgp/b.ts'", /imports src\/bgp\/b\.ts/],
-  ['model imports plan', 'src/model/a.ts', "import { b } from '../plan/b.ts'", /src\/model imports from lib only/],
-  ['plan imports a type of l2', 'src/plan/a.ts', "import type { B } from '../l2/b.ts'", null],
-  ['plan re-exports a value of l2', 'src/plan/a.ts', "export { b } from '../l2/b.ts'", /imports src\/l2\/b\.ts/],
-  ['plan imports a type of ipam', 'src/plan/a.ts', "import type { B } from '../ipam/b.ts'", /imports src\/ipam/],
-  ['ipam imports model', 'src/ipam/a.ts', "import { b } from '../model/b.ts'", null],
-  ['ipam imports a type of l2', 'src/ipam/a.ts', "import type { B } from '../l2/b.ts'", /imports src\/l2/],
-  ['l2 imports os', 'src/l2/a.ts', "import { b } from '../os/b.ts'", /src\/l2 imports from lib only/],
-  ['l2 imports a type of model', 'src/l2/a.ts', "import type { B } from '../model/b.ts'", /imports src\/model/],
-  ['manifests imports model', 'src/manifests/a.ts', "import { b } from '../model/b.ts'", /imports src\/model/],
-  ['programs import all', 'src/programs/x/a.ts', "import { b } from '../../os/b.ts'", null],
+  ['an import within lib', 'src/lib/a.ts', "import { b } from './b.ts'", null],
   [
-    'the speaker imports what daemons share',
+    'an import of model from lib',
+    'src/lib/a.ts',
+    "import { b } from '../model/b.ts'",
+    /src\/lib imports from nothing only/,
+  ],
+  ['an import of lib from model', 'src/model/a.ts', "import { b } from '../lib/b.ts'", null],
+  ['a type import of bgp from model', 'src/model/a.ts', "import type { B } from '../bgp/b.ts'", null],
+  ['a value import of bgp from model', 'src/model/a.ts', "import { b } from '../bgp/b.ts'", /imports src\/bgp\/b\.ts/],
+  [
+    'an import of plan from model',
+    'src/model/a.ts',
+    "import { b } from '../plan/b.ts'",
+    /src\/model imports from lib only/,
+  ],
+  ['a type import of l2 from plan', 'src/plan/a.ts', "import type { B } from '../l2/b.ts'", null],
+  ['a value re-export of l2 from plan', 'src/plan/a.ts', "export { b } from '../l2/b.ts'", /imports src\/l2\/b\.ts/],
+  ['a type import of ipam from plan', 'src/plan/a.ts', "import type { B } from '../ipam/b.ts'", /imports src\/ipam/],
+  ['an import of model from ipam', 'src/ipam/a.ts', "import { b } from '../model/b.ts'", null],
+  ['a type import of l2 from ipam', 'src/ipam/a.ts', "import type { B } from '../l2/b.ts'", /imports src\/l2/],
+  ['an import of os from l2', 'src/l2/a.ts', "import { b } from '../os/b.ts'", /src\/l2 imports from lib only/],
+  ['a type import of model from l2', 'src/l2/a.ts', "import type { B } from '../model/b.ts'", /imports src\/model/],
+  [
+    'an import of model from manifests',
+    'src/manifests/a.ts',
+    "import { b } from '../model/b.ts'",
+    /imports src\/model/,
+  ],
+  ['an import of os from a component', 'src/programs/x/a.ts', "import { b } from '../../os/b.ts'", null],
+  [
+    'an import of shared daemon code from the speaker',
     'src/programs/speaker/ring/a.ts',
     "import { b } from '../../daemon/b.ts'",
     null,
   ],
   [
-    'the speaker imports the controller',
+    'an import of the controller from the speaker',
     'src/programs/speaker/a.ts',
     "import { b } from '../controller/b.ts'",
     /shares/,
   ],
   [
-    'the controller imports the speaker',
+    'an import of the speaker from the controller',
     'src/programs/controller/a.ts',
     "import type { B } from '../speaker/ring/b.ts'",
     /shares/,
   ],
-  ['os imports programs', 'src/os/a.ts', "import { b } from '../programs/b.ts'", /imports src\/programs/],
-  ['main imports a program', 'src/main.ts', "import { b } from './programs/cli/b.ts'", null],
-  ['main imports os', 'src/main.ts', "import { b } from './os/b.ts'", /imports src\/os/],
-  ['a dynamic import counts', 'src/l2/a.ts', "const b = await import('../os/b.ts')", /imports src\/os/],
-  ['a computed import', 'src/l2/a.ts', 'const b = await import(name)', /in quotes/],
-  ['an import for its effect counts', 'src/l2/a.ts', "import '../os/b.ts'", /imports src\/os/],
-  ['an import over several lines', 'src/l2/a.ts', "import {\n  type A,\n  b,\n} from '../os/b.ts'", /imports src\/os/],
-  ['a folder nobody drew', 'src/misc/a.ts', "import { b } from '../lib/b.ts'", /no folder of ARCHITECTURE/],
-  ['a source imports a tool', 'src/lib/a.ts', "import { b } from '../../tools/b.ts'", /outside src/],
-  ['lib reads the version', 'src/lib/version.ts', "import p from '../../package.json' with { type: 'json' }", null],
-  ['a tool imports a source', 'tools/a.ts', "import { b } from '../src/model/b.ts'", null],
-  ['the lab imports a program', 'lab/a.ts', "import { b } from '../src/programs/b.ts'", /nothing imports programs/],
-  ['a package is not a folder', 'src/model/a.ts', "import { b } from 'node:crypto'", null],
-  ['a source imports a dependency', 'src/manifests/a.ts', "import { b } from 'yaml'", null],
+  ['an import of a component from os', 'src/os/a.ts', "import { b } from '../programs/b.ts'", /imports src\/programs/],
+  ['an import of a component from main.ts', 'src/main.ts', "import { b } from './programs/cli/b.ts'", null],
+  ['an import of os from main.ts', 'src/main.ts', "import { b } from './os/b.ts'", /imports src\/os/],
   [
-    'a source imports what only tests have',
+    'a dynamic import that violates the layering',
+    'src/l2/a.ts',
+    "const b = await import('../os/b.ts')",
+    /imports src\/os/,
+  ],
+  ['a computed import', 'src/l2/a.ts', 'const b = await import(name)', /in quotes/],
+  ['a side-effect import that violates the layering', 'src/l2/a.ts', "import '../os/b.ts'", /imports src\/os/],
+  [
+    'a multi-line import that violates the layering',
+    'src/l2/a.ts',
+    "import {\n  type A,\n  b,\n} from '../os/b.ts'",
+    /imports src\/os/,
+  ],
+  [
+    'a directory that ARCHITECTURE.md does not list',
+    'src/misc/a.ts',
+    "import { b } from '../lib/b.ts'",
+    /no folder of ARCHITECTURE/,
+  ],
+  ['an import of tools/ from src/', 'src/lib/a.ts', "import { b } from '../../tools/b.ts'", /outside src/],
+  [
+    'an import of package.json from lib',
+    'src/lib/version.ts',
+    "import p from '../../package.json' with { type: 'json' }",
+    null,
+  ],
+  ['an import of src/ from tools/', 'tools/a.ts', "import { b } from '../src/model/b.ts'", null],
+  [
+    'an import of a component from the test framework',
+    'lab/a.ts',
+    "import { b } from '../src/programs/b.ts'",
+    /nothing imports programs/,
+  ],
+  ['an import of a node: module', 'src/model/a.ts', "import { b } from 'node:crypto'", null],
+  ['an import of a runtime dependency from src/', 'src/manifests/a.ts', "import { b } from 'yaml'", null],
+  [
+    'an import of a development dependency from src/',
     'src/manifests/a.ts',
     "import { b } from 'ajv/dist/2020.js'",
     /imports ajv, which/,
   ],
   [
-    'a source imports a module of Node without its prefix',
+    'an import of a Node.js module without the node: prefix',
     'src/os/a.ts',
     "import { b } from 'fs'",
     /imports fs, which/,
   ],
-  ['a tool imports what only development has', 'tools/a.ts', "import { b } from 'esbuild'", null],
-  ['native code in os', 'src/os/a.ts', 'process.dlopen(module, path)', null],
-  ['native code elsewhere', 'src/l2/a.ts', 'process.dlopen(module, path)', /only src\/os/],
-  ['a required addon', 'src/l2/a.ts', "const x = createRequire(import.meta.url)('./x.node')", /only src\/os/],
+  ['an import of a development dependency from tools/', 'tools/a.ts', "import { b } from 'esbuild'", null],
+  ['process.dlopen in os', 'src/os/a.ts', 'process.dlopen(module, path)', null],
+  ['process.dlopen outside os', 'src/l2/a.ts', 'process.dlopen(module, path)', /only src\/os/],
+  [
+    'an addon loaded with createRequire outside os',
+    'src/l2/a.ts',
+    "const x = createRequire(import.meta.url)('./x.node')",
+    /only src\/os/,
+  ],
 ]
 for (const [name, path, source, expected] of CASES) {
-  test(`${name}: ${expected === null ? 'right' : 'wrong'}`, () => {
+  test(`checkImports ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
     const problems = importProblems(path, source)
     if (expected === null) assert.deepEqual(problems, [])
     else {
@@ -86,7 +131,7 @@ for (const [name, path, source, expected] of CASES) {
   })
 }
 
-test('what only looks like an import is none', () => {
+test('parseImports ignores strings and comments that resemble imports', () => {
   const source = "export const a = 'from'\n * import x from './y.ts'\nexport type B = 'c'\n"
   assert.deepEqual(importsOf(source), [])
 })

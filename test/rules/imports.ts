@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which way imports point: the diagram of ARCHITECTURE.md as a table. */
+/** Enforces the layering of src/: the dependency diagram of ARCHITECTURE.md, written as tables of allowed imports. */
 import { posix } from 'node:path'
 import manifest from '../../package.json' with { type: 'json' }
 
@@ -8,7 +8,7 @@ export type Import = Readonly<{ specifier: string; typeOnly: boolean }>
 const PROTOCOLS = ['l2', 'bgp', 'bfd', 'gossip', 'health', 'connections']
 const SHELLS = [...PROTOCOLS, 'kube', 'manifests', 'os']
 
-/** Folder of src/ → the folders whose values and types it may import, besides itself. */
+/** Maps each directory of src/ to the other directories whose values and types it may import. */
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   lib: [],
   model: ['lib'],
@@ -21,7 +21,10 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'main.ts': ['programs', 'lib'],
 }
 
-/** Folder of src/programs/ → those of it that it may import: what two daemons share is in daemon/. */
+/**
+ * Maps each component directory to the other component directories that it may import. Code that daemons share belongs
+ * in daemon/.
+ */
 const PROGRAM_MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   flags: [],
   listeners: ['flags'],
@@ -31,20 +34,23 @@ const PROGRAM_MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   fleet: ['daemon', 'flags', 'listeners'],
 }
 
-/** Folder → those of which it may import types besides. */
+/** Maps a directory of src/ to additional directories from which it may import only types. */
 const MAY_IMPORT_TYPES: Readonly<Record<string, readonly string[]>> = { model: PROTOCOLS, plan: PROTOCOLS }
 
-/** The one file outside src/ that a source may import: where the version stands. */
+/** The only file outside src/ that src/ may import, because it holds the version. */
 const PACKAGE = 'package.json'
 
-/** What an image carries; a development dependency is not there. */
+/** Runtime dependencies. Development dependencies are not included in the container image. */
 const DEPENDENCIES: ReadonlySet<string> = new Set(Object.keys(manifest.dependencies))
 
 const STATEMENT = /^[ \t]*(?:import|export)\s+(type\s+)?(?:[\w*{}\s,$]+?\s*from\s*)?['"]([^'"\n]+)['"]/gm
 const DYNAMIC = /\bimport\(\s*(?:(['"])([^'"\n]+)\1)?/g
 const NATIVE = /\bprocess\.dlopen\b|\bcreateRequire\b|\brequire\(/
 
-/** Imports and re-exports, static and dynamic; the specifier of a computed one is ''. */
+/**
+ * Returns the static and dynamic imports and the re-exports of a TypeScript source. A computed import has the specifier
+ * ''.
+ */
 export function importsOf(source: string): Import[] {
   const statements = [...source.matchAll(STATEMENT)].map((match) => ({
     specifier: match[2] ?? '',
@@ -54,49 +60,58 @@ export function importsOf(source: string): Import[] {
   return [...statements, ...dynamic]
 }
 
-/** Rule for sources and for what uses them; tests, which may import anything, are not asked. */
+/**
+ * Returns a message for each import in a file that violates the layering rules. Not applied to tests, which may import
+ * anything.
+ */
 export function importProblems(path: string, source: string): string[] {
   const problems = importsOf(source).flatMap((found) => problemOf(path, found) ?? [])
   const inSource = path.startsWith('src/')
-  if (inSource && folderOf(path) !== 'os' && NATIVE.test(source)) problems.push('only src/os/ loads native code')
+  if (inSource && folderOf(path) !== 'os' && NATIVE.test(source)) problems.push('only src/os/ may load native code')
   return problems
 }
 
 function problemOf(path: string, { specifier, typeOnly }: Import): string | undefined {
   const from = folderOf(path)
-  if (specifier === '') return 'an import has to name its module in quotes, or no tool can see it'
+  if (specifier === '')
+    return 'an import must name its module in quotes, because tools cannot resolve a computed import'
   if (!specifier.startsWith('.')) return from === undefined ? undefined : packageProblem(specifier)
   const target = posix.join(posix.dirname(path), specifier)
   const to = folderOf(target)
   if (from === undefined) {
-    return to === 'programs' ? `imports ${target}: nothing imports programs, they are started as processes` : undefined
+    return to === 'programs'
+      ? `imports ${target}, but components must be started as processes, not imported`
+      : undefined
   }
   if (to === undefined) {
     return target === PACKAGE && from === 'lib' ? undefined : `imports ${target}, which is outside src/`
   }
   const allowed = MAY_IMPORT[from]
-  if (allowed === undefined) return `src/${from} is no folder of ARCHITECTURE.md`
+  if (allowed === undefined) return `src/${from} is not a directory listed in ARCHITECTURE.md`
   if (from === 'programs' && to === from) return programProblem(path, target)
   if (to === from || allowed.includes(to)) return undefined
   if (typeOnly && MAY_IMPORT_TYPES[from]?.includes(to)) return undefined
   const places = allowed.length === 0 ? 'nothing' : allowed.join(', ')
-  return `imports ${target}, but src/${from} imports from ${places} only`
+  return `imports ${target}, but src/${from} may import from: ${places}`
 }
 
 function programProblem(path: string, target: string): string | undefined {
   const [from = '', to = ''] = [path, target].map((one) => one.split('/')[2])
   const allowed = PROGRAM_MAY_IMPORT[from]
   if (allowed === undefined || to === from || allowed.includes(to)) return undefined
-  return `imports ${target}, but src/programs/${from} shares with others only what is in ${allowed.join(', ') || 'itself'}`
+  return `imports ${target}, but the only components that src/programs/${from} shares code with are: ${allowed.join(', ') || 'itself'}`
 }
 
 function packageProblem(specifier: string): string | undefined {
   if (specifier.startsWith('node:')) return undefined
   const name = specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/')
-  return DEPENDENCIES.has(name) ? undefined : `imports ${name}, which is no entry of dependencies in package.json`
+  return DEPENDENCIES.has(name) ? undefined : `imports ${name}, which is not listed under dependencies in package.json`
 }
 
-/** `src/plan/l2.ts` → `plan`; a file straight in src/ stands for itself; undefined outside src/. */
+/**
+ * Returns the top-level directory of a path in src/ (`src/plan/l2.ts` → `plan`), the file name for a file directly in
+ * src/, or undefined for a path outside src/.
+ */
 function folderOf(path: string): string | undefined {
   const [root, folder] = path.split('/')
   return root === 'src' ? folder : undefined

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The documentation names every right that the manifests grant and no other, and every event there is. */
+/**
+ * Checks that the documentation lists exactly the RBAC permissions that the manifests grant, and every Event reason.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
@@ -14,10 +16,13 @@ type Rule = Readonly<{
 }>
 type Role = Readonly<{ kind: string; metadata: Readonly<{ name: string }>; rules: readonly Rule[] }>
 
-/** By role, where its name does not say it. `reader` is the account that other clusters use. */
+/**
+ * Subject column for roles whose name does not identify the component. `reader` is the ServiceAccount that remote
+ * clusters use.
+ */
 const WHO: Readonly<Record<string, string>> = { 'pod-lister': 'both', 'metallb-fleet-reader': 'reader' }
 
-/** The start of a line of the table, up to the reason, which is for people to write. */
+/** Formats a policy rule as a row of the RBAC table, without the hand-written column that gives the reason. */
 function lineOf({ kind, metadata }: Role, { apiGroups, resources, verbs, resourceNames }: Rule): string {
   const who = WHO[metadata.name] ?? metadata.name.replace('metallb-system:', '')
   const what = apiGroups.flatMap((group) => resources.map((one) => `\`${group === '' ? one : `${one}.${group}`}\``))
@@ -25,7 +30,7 @@ function lineOf({ kind, metadata }: Role, { apiGroups, resources, verbs, resourc
   return `| ${who} | ${kind === 'Role' ? 'own namespace' : 'cluster'} | ${what.join(', ')}${named} | ${verbs.join(', ')} |`
 }
 
-test('the table of rights is what the manifests grant', () => {
+test('the RBAC table in docs/components.md matches the permissions that the manifests grant', () => {
   const manifests = ['metallb-native.yaml', 'fleet/fleet.yaml'].map((file) => read(`deploy/manifests/${file}`))
   const documents = manifests.flatMap((text) => parseAllDocuments(text)).map((one): Role => one.toJS())
   const roles = documents.filter(({ kind }) => kind === 'Role' || kind === 'ClusterRole')
@@ -41,7 +46,7 @@ test('the table of rights is what the manifests grant', () => {
 
 const SAID = /(?:normal|warning)\('([^']+)'|type: '(?:Normal|Warning)', reason: '([^']+)'/g
 
-test('the table of events has the reasons that the sources say', () => {
+test('docs/events.md lists exactly the Event reasons that the sources emit', () => {
   const sources = files().filter((path) => /^src\/(?:ipam|programs)\/.*\.ts$/.test(path) && !path.endsWith('.test.ts'))
   const said = sources.flatMap((path) => [...read(path).matchAll(SAID)].map(([, one = '', other = '']) => one || other))
   const [, table = ''] = /^\| event \| of \| means \|\n(?:.*\n)((?:\|.*\n)+)/m.exec(read('docs/events.md')) ?? []

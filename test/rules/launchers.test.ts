@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A daemon in an image gets the flags and settings that it was measured with in a checkout. */
+/**
+ * Checks that the container image starts a daemon with the same runtime flags and settings as bin/metallb, with which
+ * the benchmarks run.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { read } from './tree.ts'
@@ -7,14 +10,14 @@ import { read } from './tree.ts'
 const SHELL = read('bin/metallb')
 const C = read('deploy/image/launcher.c')
 
-test('both launchers give a daemon the same young generation', () => {
+test('the shell launcher and the C launcher set the same V8 young generation size', () => {
   const [, megabytes] = /^ {2}\*\) young=(\d+) ;;$/m.exec(SHELL) ?? []
   const given = [...C.matchAll(/"(--[a-z0-9=-]+)"/g)].map(([, flag]) => flag)
   assert.ok(megabytes)
   assert.deepEqual(given, [`--max-semi-space-size=${megabytes}`])
 })
 
-test('and the same settings of glibc', () => {
+test('the shell launcher and the C launcher set the same glibc malloc variables', () => {
   const exported = [...SHELL.matchAll(/(MALLOC_\w+)="\$\{\1:-(\d+)\}"/g)].map(([, name, value]) => [name, value])
   const set = [...C.matchAll(/setenv\("(MALLOC_\w+)", "(\d+)", 0\)/g)].map(([, name, value]) => [name, value])
   assert.ok(set.length > 0)

@@ -1,33 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Links of pages: each leads to a file of this checkout, and to a heading in it. */
+/** Checks that every relative link in a Markdown file points to an existing file and heading. */
 import { posix } from 'node:path'
 
 const BLOCK = /^[ \t]*```[\s\S]*?^[ \t]*```/gm
 const HEADING = /^#{1,6} (.+)$/gm
 const LINK = /\]\(([^)\s]+)\)/g
 
-/** What a page may lead to. */
+/** Read access to the repository files that Markdown links may point to. */
 export type Checkout = Readonly<{ exists(path: string): boolean; read(path: string): string }>
 
-/** What is wrong with the relative links of one page. */
+/** Returns a message for each relative link in a Markdown file whose target file or heading does not exist. */
 export function linkProblems(page: string, text: string, checkout: Checkout): string[] {
   return linksOf(text).flatMap((link) => {
     const [file = '', anchor] = link.split('#')
     const path = file === '' ? page : posix.join(posix.dirname(page), file)
-    if (!checkout.exists(path)) return [`leads to ${link}, which is not there`]
+    if (!checkout.exists(path)) return [`links to ${link}, which does not exist`]
     if (anchor === undefined || !path.endsWith('.md')) return []
     const headings = anchorsOf(path === page ? text : checkout.read(path))
-    return headings.has(anchor) ? [] : [`leads to ${link}, but ${path} has no such heading`]
+    return headings.has(anchor) ? [] : [`links to ${link}, but ${path} has no such heading`]
   })
 }
 
-/** Relative links outside of blocks of code. */
+/** Returns the targets of the relative links in Markdown text, ignoring code blocks. */
 function linksOf(markdown: string): string[] {
   const links = [...markdown.replaceAll(BLOCK, '').matchAll(LINK)].map(([, link = '']) => link)
   return links.filter((link) => !/^[a-z]+:/.test(link))
 }
 
-/** The names that GitHub and GitLab give to the headings of a page. Equal headings are numbered. */
+/**
+ * Returns the anchors that GitHub and GitLab generate for the headings of a Markdown file. Duplicate headings get a
+ * numeric suffix.
+ */
 export function anchorsOf(markdown: string): ReadonlySet<string> {
   const anchors = new Set<string>()
   for (const [, heading = ''] of markdown.replaceAll(BLOCK, '').matchAll(HEADING)) {

@@ -4,14 +4,14 @@ import { test } from 'node:test'
 import { type Lockfile, lockfileProblems, type Manifest } from './lockfile.ts'
 import { read } from './tree.ts'
 
-test('the lockfile pins every package by hash and by nothing else', () => {
+test('package-lock.json pins every package by hash and contains no registry URLs', () => {
   const manifest: Manifest = JSON.parse(read('package.json'))
   const lockfile: Lockfile = JSON.parse(read('package-lock.json'))
   assert.ok(Object.keys(lockfile.packages).length > 20)
   assert.deepEqual(lockfileProblems(manifest, lockfile), [])
 })
 
-test('npm is told to leave addresses out', () => {
+test('.npmrc omits registry URLs from the lockfile and sets no registry', () => {
   assert.match(read('.npmrc'), /^omit-lockfile-registry-resolved=true$/m)
   assert.doesNotMatch(read('.npmrc'), /registry=/)
 })
@@ -24,41 +24,46 @@ const CASES: [string, Manifest, Lockfile['packages'], RegExp | null][] = [
     { '': { dependencies: { yaml: '2.0.0' } }, 'node_modules/yaml': yaml },
     null,
   ],
-  ['no hash', {}, { '': {}, 'node_modules/yaml': { version: '2.0.0' } }, /no integrity/],
-  ['a weak hash', {}, { '': {}, 'node_modules/yaml': { ...yaml, integrity: 'sha1-abc' } }, /no integrity/],
+  ['a package without a hash', {}, { '': {}, 'node_modules/yaml': { version: '2.0.0' } }, /no integrity/],
   [
-    'an address',
+    'a package with a SHA-1 hash',
+    {},
+    { '': {}, 'node_modules/yaml': { ...yaml, integrity: 'sha1-abc' } },
+    /no integrity/,
+  ],
+  [
+    'a package with a registry URL',
     {},
     { '': {}, 'node_modules/yaml': { ...yaml, resolved: 'https://r.example/y.tgz' } },
     /where it came from/,
   ],
   [
-    'a range',
+    'a version range',
     { dependencies: { yaml: '^2.0.0' } },
     { '': { dependencies: { yaml: '^2.0.0' } }, 'node_modules/yaml': yaml },
     /no exact version/,
   ],
   [
-    'another version locked',
+    'a locked version that differs from package.json',
     { devDependencies: { yaml: '2.0.1' } },
     { '': { devDependencies: { yaml: '2.0.1' } }, 'node_modules/yaml': yaml },
     /2\.0\.0 in the lockfile/,
   ],
   [
-    'not locked at all',
+    'a dependency that is missing from the lockfile',
     { dependencies: { ajv: '8.0.0' } },
     { '': { dependencies: { ajv: '8.0.0' } } },
     /nothing in the lockfile/,
   ],
   [
-    'a lockfile left behind',
+    'a lockfile with an outdated dependency list',
     { dependencies: { yaml: '2.0.0' } },
     { '': {}, 'node_modules/yaml': yaml },
     /differ from package/,
   ],
 ]
 for (const [name, manifest, packages, expected] of CASES) {
-  test(`${name}: ${expected === null ? 'right' : 'wrong'}`, () => {
+  test(`checkLockfile ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
     const problems = lockfileProblems(manifest, { packages })
     if (expected === null) assert.deepEqual(problems, [])
     else assert.match(problems.join('\n'), expected)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What `make setup` relies on: the lockfile pins every package by hash, from whatever registry it comes. */
+/** Checks that package-lock.json pins every package by hash and names no registry, which `make setup` relies on. */
 import { isDeepStrictEqual } from 'node:util'
 
 type Versions = Readonly<Record<string, string>>
@@ -14,23 +14,33 @@ export type Lockfile = Readonly<{ packages: Readonly<Record<string, LockedPackag
 const KINDS = ['dependencies', 'devDependencies', 'optionalDependencies'] as const
 const EXACT = /^\d+\.\d+\.\d+(?:-[\w.]+)?$/
 
-/** What is wrong with the lockfile, seen beside package.json. */
+/**
+ * Returns a message for each package in the lockfile that lacks a SHA-512 hash, has a registry URL, or disagrees with
+ * package.json.
+ */
 export function lockfileProblems(manifest: Manifest, { packages }: Lockfile): string[] {
   const locked = Object.entries(packages).filter(([path]) => path !== '')
   return [
-    ...locked.filter(([, { integrity }]) => !integrity?.startsWith('sha512-')).map(([path]) => `${path}: no integrity`),
-    ...locked.filter(([, { resolved }]) => resolved !== undefined).map(([path]) => `${path}: names where it came from`),
+    ...locked
+      .filter(([, { integrity }]) => !integrity?.startsWith('sha512-'))
+      .map(([path]) => `${path}: no integrity hash (sha512)`),
+    ...locked
+      .filter(([, { resolved }]) => resolved !== undefined)
+      .map(([path]) => `${path}: has a resolved registry URL; remove it`),
     ...KINDS.flatMap((kind) => pinProblems(manifest[kind] ?? {}, packages)),
     ...KINDS.filter((kind) => !isDeepStrictEqual(manifest[kind] ?? {}, packages['']?.[kind] ?? {})).map(
-      (kind) => `${kind} differ from package.json: npm install --package-lock-only`,
+      (kind) => `${kind} differ from package.json; run npm install --package-lock-only`,
     ),
   ]
 }
 
-/** A range would let two machines differ, which an install without `npm ci` does not notice. */
+/**
+ * Checks that each dependency has an exact version that matches the lockfile. With a range, two machines could install
+ * different versions, and only `npm ci` would detect it.
+ */
 function pinProblems(versions: Versions, packages: Lockfile['packages']): string[] {
   return Object.entries(versions).flatMap(([name, version]) => {
-    if (!EXACT.test(version)) return [`${name}: ${version} is no exact version`]
+    if (!EXACT.test(version)) return [`${name}: ${version} is not an exact version`]
     const locked = packages[`node_modules/${name}`]?.version
     return locked === version ? [] : [`${name}: ${version} in package.json, ${locked ?? 'nothing'} in the lockfile`]
   })

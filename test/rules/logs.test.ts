@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the programs print. docs/logs.md lists keys that log lines have. That all lines keep to them is checked by
- * their type.
+ * Checks how the sources write output, and that docs/logs.md lists the structured log keys. The type checker ensures
+ * that log calls use only those keys.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { read, violations } from './tree.ts'
 
 const PRINTS = /process\.std(?:out|err)\.write|console\./g
-/** They leave out what a terminal would obey. */
+/** The only modules that may write to stdout and stderr. They strip terminal control sequences. */
 const PRINTERS = new Set(['src/lib/output.ts', 'src/programs/cli/layout.ts'])
 const isAsked = (path: string) => /^src\/.*(?<!\.test)\.ts$/.test(path) && !PRINTERS.has(path)
 
-test('the programs print by writeText() and show() alone', () => {
+test('only the output modules write directly to stdout, stderr or the console', () => {
   const problems = violations((_, source) => (source.match(PRINTS) ?? []).map((found) => `uses ${found}`), isAsked)
   assert.deepEqual(problems, [])
 })
 
-test('the guide explains keys of the log that there are, and all that are about objects and reasons', () => {
+test('docs/logs.md documents exactly the structured log keys that the code defines', () => {
   const [, section = ''] = read('docs/logs.md').split('\n| key | contains |\n')
   const [table = ''] = section.split('\n\n')
   const explained = table.split('\n').flatMap((row) => {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** deploy/manifests as whoever applies it meets it: complete, in an order that works, of one version. */
+/** Checks deploy/manifests as a user applies it: complete, ordered by dependency, and of a single version. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parse, parseAllDocuments } from 'yaml'
@@ -29,7 +29,7 @@ const of = (kind: string, name: string) => {
 const first = (kind: string) => objects.findIndex((object) => object.kind === kind)
 const last = (kind: string) => objects.findLastIndex((object) => object.kind === kind)
 
-test('what others need comes before them', () => {
+test('metallb-native.yaml lists the Namespace first, and CRDs, RBAC and ConfigMaps before the workloads', () => {
   assert.equal(first('Namespace'), 0)
   for (const needed of [
     'CustomResourceDefinition',
@@ -42,7 +42,7 @@ test('what others need comes before them', () => {
   }
 })
 
-test('the chart has the version of the project', () => {
+test('the Helm chart has the version of package.json', () => {
   const { version }: { version: string } = JSON.parse(read('package.json'))
   const chart: { version: string; appVersion: string } = parse(read('deploy/helm/metallb/Chart.yaml'))
   assert.deepEqual([chart.version, chart.appVersion], [version, `v${version}`])
@@ -53,7 +53,7 @@ const WORKLOADS: [kind: string, component: string][] = [
   ['DaemonSet', 'speaker'],
 ]
 for (const [kind, component] of WORKLOADS) {
-  test(`${kind} ${component} carries the labels of both distributions and selects by those of MetalLB`, () => {
+  test(`${kind} ${component} has both the manifest and the Helm labels, and uses MetalLB's selector`, () => {
     const { spec, metadata } = of(kind, component)
     const selected = { app: 'metallb', component }
     const both = { ...selected, 'app.kubernetes.io/name': 'metallb', 'app.kubernetes.io/component': component }
@@ -66,13 +66,13 @@ for (const [kind, component] of WORKLOADS) {
     })
   })
 
-  test(`${kind} ${component} runs the image of this version`, () => {
+  test(`${kind} ${component} uses the image tag of the current version`, () => {
     const { version }: { version: string } = JSON.parse(read('package.json'))
     const [container] = of(kind, component).spec.template.spec.containers
     assert.deepEqual([container?.name, container?.image.split(':')[1]], [component, `v${version}`])
   })
 
-  test(`Service ${component} leads to its metrics`, () => {
+  test(`Service ${component} exposes the metrics ports of its container`, () => {
     const ports = of('Service', component).spec.ports?.map(({ name, port }) => [name, port])
     assert.deepEqual(ports, [
       ['metricshttps', 9120],

@@ -6,7 +6,7 @@ import { files, violations } from './tree.ts'
 
 const isMap = (path: string) => /^src\/(?:.*\/)?README\.md$/.test(path)
 
-test('each folder of src/ has a map', () => {
+test('every directory of src/ with three or more source files has a README.md', () => {
   assert.deepEqual(unmapped(files()), [])
 })
 
@@ -17,28 +17,32 @@ test('the README of a source directory names only files that exist', () => {
 })
 
 const FOLDERS: [string, string[], string[]][] = [
-  ['three sources and no map', ['src/a/b.ts', 'src/a/c.ts', 'src/a/d.c'], ['src/a']],
-  ['three sources and a map', ['src/a/README.md', 'src/a/b.ts', 'src/a/c.ts', 'src/a/d.ts'], []],
-  ['the map of the folder above', ['src/README.md', 'src/a/b.ts', 'src/a/c.ts', 'src/a/d.ts'], ['src/a']],
-  ['two sources', ['src/a/b.ts', 'src/a/c.ts', 'src/a/d/e.ts'], []],
-  ['a folder elsewhere', ['lab/b.ts', 'lab/c.ts', 'lab/d.ts'], []],
+  ['three source files without a README', ['src/a/b.ts', 'src/a/c.ts', 'src/a/d.c'], ['src/a']],
+  ['three source files with a README', ['src/a/README.md', 'src/a/b.ts', 'src/a/c.ts', 'src/a/d.ts'], []],
+  [
+    'three source files with a README only in the parent directory',
+    ['src/README.md', 'src/a/b.ts', 'src/a/c.ts', 'src/a/d.ts'],
+    ['src/a'],
+  ],
+  ['two source files without a README', ['src/a/b.ts', 'src/a/c.ts', 'src/a/d/e.ts'], []],
+  ['a directory outside src/ without a README', ['lab/b.ts', 'lab/c.ts', 'lab/d.ts'], []],
 ]
 for (const [name, paths, expected] of FOLDERS) {
-  test(`${name}: ${expected.length === 0 ? 'right' : 'wrong'}`, () => {
+  test(`findDirsWithoutReadme ${expected.length === 0 ? 'right' : 'wrong'} ${name}`, () => {
     assert.deepEqual(unmapped(paths), expected)
   })
 }
 
 const MAPS: [string, string, RegExp | null][] = [
-  ['a file of the folder', 'See `b.ts` (`step`).', null],
-  ['a file of a room in it', 'See `c/d.h`.', null],
-  ['a file of another folder', 'See `../e/f.c`.', null],
-  ['a file that is gone', 'See `b.ts` and `gone.ts`.', /^names gone\.ts/],
-  ['a path from the root', 'See `src/a/b.ts`.', /^names src\/a\/b\.ts/],
+  ['a file in the same directory', 'See `b.ts` (`step`).', null],
+  ['a file in a subdirectory', 'See `c/d.h`.', null],
+  ['a file in a sibling directory', 'See `../e/f.c`.', null],
+  ['a deleted file', 'See `b.ts` and `gone.ts`.', /^names gone\.ts/],
+  ['a path relative to the repository root', 'See `src/a/b.ts`.', /^names src\/a\/b\.ts/],
 ]
 const KNOWN = new Set(['src/a/b.ts', 'src/a/c/d.h', 'src/e/f.c'])
 for (const [name, text, expected] of MAPS) {
-  test(`${name}: ${expected === null ? 'right' : 'wrong'}`, () => {
+  test(`checkReadmeReferences ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
     const problems = mapProblems('src/a/README.md', text, (path) => KNOWN.has(path))
     assert.equal(problems.length, expected === null ? 0 : 1)
     if (expected) assert.match(problems[0] ?? '', expected)

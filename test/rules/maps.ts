@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Each folder of src/ has a README.md that is its map, and that names only files that exist. */
+/** Checks that each directory of src/ has a README.md, and that the README refers only to files that exist. */
 import { posix } from 'node:path'
 
-/** A folder with fewer sources explains itself. */
+/** Number of source files from which a directory needs a README.md. */
 const FEWEST_SOURCES = 3
 const SOURCE = /^src\/.*\.(?:ts|c)$/
 const NAMED = /`([^`\s]+\.(?:ts|c|h))`/g
 
-/** Folders of src/ that need a map and have none. `paths` are those of all files. */
+/** Returns the directories of src/ that need a README.md and have none. `paths` lists all files of the repository. */
 export function unmapped(paths: readonly string[]): string[] {
   const sources = Map.groupBy(
     paths.filter((path) => SOURCE.test(path)),
@@ -17,10 +17,13 @@ export function unmapped(paths: readonly string[]): string[] {
   return large.map(([folder]) => folder).filter((folder) => !paths.includes(`${folder}/README.md`))
 }
 
-/** What is wrong with one map. The files that it names in backticks are relative to its folder. */
+/**
+ * Returns a message for each missing source file that a README names in backticks. File names are relative to the
+ * README's directory.
+ */
 export function mapProblems(path: string, text: string, exists: (path: string) => boolean): string[] {
   const missing = [...text.matchAll(NAMED)]
     .map(([, name = '']) => name)
     .filter((name) => !exists(posix.join(posix.dirname(path), name)))
-  return missing.map((name) => `names ${name}, which is not there`)
+  return missing.map((name) => `names ${name}, which does not exist`)
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** docs/metrics.md lists exactly the metrics that there are, each with its type and labels. */
+/** Checks that docs/metrics.md lists exactly the metrics that are registered, with their types and labels. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -37,9 +37,9 @@ const rows: Row[] = [...read('docs/metrics.md').matchAll(ROW)].map(
   }),
 )
 
-const unasked = () => assert.fail('nobody scrapes here')
+const unasked = () => assert.fail('unexpected call: this test does not scrape metrics')
 
-/** What the daemon registers; a name that it registers twice throws. */
+/** Returns the name, type and labels of each metric that a daemon registers. Throws if a name is registered twice. */
 function registered(daemon: DaemonName): string[] {
   const metrics = new Metrics()
   registerProcessMetrics(metrics, daemon, systemClock)
@@ -88,7 +88,7 @@ function namesOf(metrics: Metrics): string[] {
 }
 
 for (const daemon of ['controller', 'speaker', 'fleet'] as const) {
-  test(`docs/metrics.md lists the metrics of the ${daemon}`, () => {
+  test(`docs/metrics.md lists exactly the metrics that the ${daemon} registers`, () => {
     const listed = rows.filter(({ of }) => of === daemon || of === 'all' || (of === 'both' && daemon !== 'fleet'))
     assert.deepEqual(
       listed.map(({ name, type, labels }) => `${name} ${type} {${labels}}`).toSorted(),
@@ -97,7 +97,7 @@ for (const daemon of ['controller', 'speaker', 'fleet'] as const) {
   })
 }
 
-/** What frr-k8s 0.0.25 counts, behind `frrk8s_`. */
+/** Metrics of frr-k8s 0.0.25, without the `frrk8s_` prefix. */
 const FRR_K8S = `
   bgp_session_up bgp_announced_prefixes_total bgp_received_prefixes_total bgp_opens_sent bgp_opens_received
   bgp_notifications_sent bgp_updates_total bgp_updates_total_received bgp_keepalives_sent bgp_keepalives_received
@@ -105,7 +105,7 @@ const FRR_K8S = `
   bfd_session_up bfd_control_packet_input bfd_control_packet_output bfd_echo_packet_input bfd_echo_packet_output
   bfd_session_up_events bfd_session_down_events bfd_zebra_notifications`
 
-test('what dashboards for frr-k8s ask for is there behind metallb_, or docs/metrics.md says that there is nothing', () => {
+test('every frr-k8s metric has a metallb_ equivalent or is documented as having none', () => {
   const listed = new Set(rows.map(({ name }) => name))
   const missing = FRR_K8S.trim()
     .split(/\s+/)
@@ -114,7 +114,7 @@ test('what dashboards for frr-k8s ask for is there behind metallb_, or docs/metr
   assert.deepEqual(missing, said)
 })
 
-test('every metric that a source names is listed', () => {
+test('every metric name in the sources is listed in docs/metrics.md', () => {
   const sources = files().filter((path) => path.startsWith('src/') && !path.endsWith('.test.ts'))
   const named = sources.flatMap((path) => [...read(path).matchAll(/'((?:metallb|process|nodejs)_[a-z0-9_]+)'/g)])
   const listed = new Set(rows.map(({ name }) => name))

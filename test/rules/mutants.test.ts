@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The hunt for mutants takes minutes. That a change has moved the line of a mutant is known at once. */
+/** Detects mutants whose search text no longer matches the source, without waiting minutes for a mutation test run. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { RULES } from '../worlds/rules.ts'
 
 const sourceOf = (file: string) => readFileSync(join(import.meta.dirname, '../..', file), 'utf8')
 
-test('each mutant of test/worlds/ finds its line in the source, once', () => {
+test('the search text of every mutant of the golden tests occurs exactly once in its source file', () => {
   const lost = RULES.filter(({ mutant }) => sourceOf(mutant.file).split(mutant.find).length !== 2)
   assert.deepEqual(
     lost.map(({ id, mutant }) => `${id}: ${mutant.file}: ${mutant.find}`),

@@ -5,12 +5,12 @@ import { leftoverProblems, pathProblems, wordProblems } from './names.ts'
 import { files, isTypeScript, violations } from './tree.ts'
 
 const isCode = (path: string) => /^(?:src|lab|tools|test)\/.*\.(?:ts|c|h)$/.test(path)
-/** The rule and its test spell what they forbid. */
+/** Excludes the naming check and its test, which contain the forbidden patterns as data. */
 const isAsked = (path: string) => !path.startsWith('test/rules/names.')
 const isSource = (path: string) => isTypeScript(path) && isAsked(path)
 const isText = (path: string) => !/(?:package-lock\.json|LICENSE|\.png)$/.test(path) && isAsked(path)
 
-test('files and folders are named for what is in them', () => {
+test('all source files and directories have descriptive kebab-case names', () => {
   const paths = files().filter(isCode)
   assert.deepEqual(
     paths.flatMap((path) => pathProblems(path).map((problem) => `${path}: ${problem}`)),
@@ -18,11 +18,11 @@ test('files and folders are named for what is in them', () => {
   )
 })
 
-test('sources have no default export, enum, any, I prefix or underscore', () => {
+test('no TypeScript source uses a default export, an enum, any, an I prefix or an underscore prefix', () => {
   assert.deepEqual(violations(wordProblems, isSource), [])
 })
 
-test('nothing is left to do', () => {
+test('no file contains a to-do marker', () => {
   assert.deepEqual(violations(leftoverProblems, isText), [])
 })
 
@@ -45,7 +45,8 @@ const PATHS: [string, boolean][] = [
   ['src/Plan/l2.ts', false],
 ]
 for (const [path, right] of PATHS) {
-  test(`${path}: ${right ? 'right' : 'wrong'}`, () => assert.equal(pathProblems(path).length === 0, right))
+  test(`checkPathNames ${right ? 'right' : 'wrong'} ${path}`, () =>
+    assert.equal(pathProblems(path).length === 0, right))
 }
 
 const WORDS: [string, string, RegExp | null][] = [
@@ -53,24 +54,24 @@ const WORDS: [string, string, RegExp | null][] = [
   ['a default export', 'export default function lease() {}', /default export/],
   ['an enum', 'export enum State {}', /an enum/],
   ['a const enum', 'const enum State {}', /an enum/],
-  ['any as a parameter', 'function f(x: any) {}', /any: unknown/],
+  ['any as a parameter type', 'function f(x: any) {}', /any: unknown/],
   ['any as a type argument', 'const x = new Map<string, any>()', /any: unknown/],
-  ['any as an alias', 'type X = any', /any: unknown/],
-  ['any as the name of a parameter', 'test((any, b) => any === b)', null],
-  ['any by assertion', 'const x = y as any', /any: unknown/],
-  ['any in words', '// as any reader sees, no such thing: any will do', null],
-  ['any as a key', "const x = { any: 1, b: 'any' }", null],
-  ['an interface', 'interface Iterable {}', null],
-  ['an I before an interface', 'interface ISource {}', /an I before/],
-  ['a private member', 'class A { #x = 1 }', null],
-  ['a member private by custom', 'class A { f() { return this._x } }', /#name/],
-  ['a member private by keyword', 'class A {\n  private x = 1\n}', /#name/],
-  ['a silenced type error', '// @ts-expect-error\nf(1)', /silenced/],
-  ['something left to do', '// TODO: tomorrow', /says TODO/],
-  ['something left to mend', '# FIXME', /says FIXME/],
+  ['any as a type alias', 'type X = any', /any: unknown/],
+  ['any as a parameter name', 'test((any, b) => any === b)', null],
+  ['any in a type assertion', 'const x = y as any', /any: unknown/],
+  ['the word any in a comment', '// as any reader sees, no such thing: any will do', null],
+  ['any as an object key', "const x = { any: 1, b: 'any' }", null],
+  ['an interface name that starts with the letter I', 'interface Iterable {}', null],
+  ['an interface name with an I prefix', 'interface ISource {}', /an I before/],
+  ['a #private member', 'class A { #x = 1 }', null],
+  ['a member with an underscore prefix', 'class A { f() { return this._x } }', /#name/],
+  ['a member with the private keyword', 'class A {\n  private x = 1\n}', /#name/],
+  ['a suppressed type error', '// @ts-expect-error\nf(1)', /silenced/],
+  ['a TODO comment', '// TODO: tomorrow', /says TODO/],
+  ['a FIXME comment', '# FIXME', /says FIXME/],
 ]
 for (const [name, source, expected] of WORDS) {
-  test(`${name}: ${expected === null ? 'right' : 'wrong'}`, () => {
+  test(`checkForbiddenSyntax ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
     const problems = wordProblems('src/l2/a.ts', source)
     if (expected === null) assert.deepEqual(problems, [])
     else assert.match(problems.join('\n'), expected)

@@ -6,19 +6,19 @@ import { isGenerated, isTest, violations } from './tree.ts'
 
 const asked = (path: string) => /\.(?:ts|c|h)$/.test(path) && !isTest(path) && !isGenerated(path)
 
-test('no file is too long', () => {
+test('no hand-written source file exceeds the line limit', () => {
   assert.deepEqual(violations(sizeProblems, asked), [])
 })
 
 const CASES: [string, string, number, boolean][] = [
-  ['at the limit', 'src/l2/a.ts', 400, true],
-  ['above the limit', 'src/l2/a.ts', 401, false],
-  ['lib at its limit', 'src/lib/a.ts', 150, true],
-  ['lib above its limit', 'src/lib/a.ts', 151, false],
-  ['C above the limit', 'src/os/native/a.c', 401, false],
+  ['a file of 400 lines', 'src/l2/a.ts', 400, true],
+  ['a file of 401 lines', 'src/l2/a.ts', 401, false],
+  ['a file of 150 lines in src/lib/', 'src/lib/a.ts', 150, true],
+  ['a file of 151 lines in src/lib/', 'src/lib/a.ts', 151, false],
+  ['a C file of 401 lines', 'src/os/native/a.c', 401, false],
 ]
 for (const [name, path, lines, right] of CASES) {
-  test(`${name}: ${right ? 'right' : 'wrong'}`, () => {
+  test(`checkFileLength ${right ? 'right' : 'wrong'} ${name}`, () => {
     assert.equal(sizeProblems(path, 'x\n'.repeat(lines)).length, right ? 0 : 1)
   })
 }

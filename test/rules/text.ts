@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The source without its comments, line for line. Good enough for rules, not a parser: `//` inside a string ends the
- * line too, where a rule then sees less.
+ * Removes the comments from source code and preserves line numbers. This is an approximation for convention checks:
+ * `//` inside a string also removes the rest of the line.
  */
 export function withoutComments(source: string): string {
   return source

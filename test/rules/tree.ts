@@ -1,17 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the rules look at: every file that is tracked, or would be after `git add`. */
+/**
+ * Lists and reads the files that the convention tests check: all files that git tracks or would track after `git add`.
+ */
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 export const ROOT = join(import.meta.dirname, '../..')
 
-/** A rule says in sentences what is wrong with one file; none, if it is right. Paths are relative to the root. */
+/**
+ * A convention check. Returns one message per problem in a file, or none if the file conforms. `path` is relative to
+ * the repository root.
+ */
 export type Rule = (path: string, source: string) => readonly string[]
 
-/** Paths of all files, sorted. A file that git still lists but that is gone from the disk is left out. */
+/**
+ * Returns the sorted paths of all tracked and untracked, non-ignored files. Omits files that git lists but that were
+ * deleted from disk.
+ */
 export function files(): string[] {
-  // CI may run as another user than the one who owns the checkout.
+  // CI may run as a user who does not own the checkout.
   const git = [
     '-c',
     'safe.directory=*',
@@ -31,7 +39,9 @@ export function read(path: string): string {
   return readFileSync(join(ROOT, path), 'utf8')
 }
 
-/** What the rule has to say about all files that `applies` picks, each line with its path. */
+/**
+ * Runs a convention check on every file that `applies` selects, and returns the messages prefixed with the file path.
+ */
 export function violations(rule: Rule, applies: (path: string) => boolean): string[] {
   return files()
     .filter(applies)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** BFD between two routers that send each other echoes (RFC 5880 §6.4): the pace of both, and how they end. */
+/** Tests the BFD Echo function (RFC 5880 §6.4) between two simulated routers: packet rates and failure detection. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { A, B, kill, need, pair } from './bfd-routers.ts'
@@ -7,7 +7,7 @@ import { A, B, kill, need, pair } from './bfd-routers.ts'
 const ECHO = { echoMs: 20 }
 const NO_ECHO = 'down peer: BFD: no echo came back for 60 ms (Echo Function Failed)'
 
-test('with echoes on both sides control packets are few, and nobody is lost', async () => {
+test('BFD slows control packets to one per second and stays Up when both sides enable Echo', async () => {
   const { clock, a, b } = await pair(need(B, ECHO), need(A, ECHO))
   const [said, before] = [a.said.length, a.view.counters]
   await clock.advance(10_000)
@@ -15,11 +15,11 @@ test('with echoes on both sides control packets are few, and nobody is lost', as
   assert.deepEqual([echo, intervalMs, detectMs], [{ intervalMs: 20, detectMs: 60 }, 1000, 3000])
   assert.ok(a.said.length - said <= 14, `${a.said.length - said} control packets in 10 s`)
   const [out, back] = [counters.echoOut - before.echoOut, counters.echoIn - before.echoIn]
-  assert.ok(out >= 500 && out <= 668 && Math.abs(out - back) <= 2, `${out} echoes, ${back} back`)
+  assert.ok(out >= 500 && out <= 668 && Math.abs(out - back) <= 2, `${out} echoes sent, ${back} returned`)
   assert.deepEqual([a.reports, b.reports], [['up peer'], ['up peer']])
 })
 
-test('where only one wants echoes there are none', async () => {
+test('BFD sends no Echo packets when only one side enables Echo', async () => {
   const { clock, a, b } = await pair(need(B, ECHO))
   await clock.advance(5000)
   assert.deepEqual(
@@ -28,7 +28,7 @@ test('where only one wants echoes there are none', async () => {
   )
 })
 
-test('echoes go at the pace of who can take less, by the multiplier of who sends them', async () => {
+test("BFD Echo uses the slower of the two intervals and the sender's detect multiplier", async () => {
   const { a, b } = await pair(need(B, { echoMs: 20, detectMult: 7 }), need(A, { echoMs: 50 }))
   assert.deepEqual(
     [a.view.echo, b.view.echo],
@@ -39,13 +39,13 @@ test('echoes go at the pace of who can take less, by the multiplier of who sends
   )
 })
 
-test('over several hops there are no echoes', async () => {
+test('multihop BFD sessions send no Echo packets', async () => {
   const { clock, a, b } = await pair(need(B, ECHO, { link: null }), need(A, ECHO, { link: null }))
   await clock.advance(2000)
   assert.deepEqual([a.isUp, a.view.echo, a.echoes, b.echoes], [true, null, 0, 0])
 })
 
-test('a peer that dies is noticed by its echoes, long before its control packets are missed', async () => {
+test('BFD Echo detects a dead peer long before the control detection time expires', async () => {
   const { clock, network, a, b } = await pair(need(B, ECHO), need(A, ECHO))
   await clock.advance(2000)
   kill({ clock, network }, b)
@@ -53,7 +53,7 @@ test('a peer that dies is noticed by its echoes, long before its control packets
   assert.deepEqual([a.reports, a.view.diag], [['up peer', NO_ECHO], 'echoFailed'])
 })
 
-test('when echoes are lost and nothing else, both are down: one by that, the other as it is told so', async () => {
+test('BFD takes both sides Down when only Echo packets are lost, and recovers afterwards', async () => {
   const { clock, a, b } = await pair(need(B, ECHO), need(A, ECHO))
   a.losesEchoes = true
   assert.ok(await clock.runUntil(() => a.isUp === false && b.isUp === false, 200))
@@ -65,7 +65,7 @@ test('when echoes are lost and nothing else, both are down: one by that, the oth
   assert.deepEqual([a.isUp, b.isUp, a.view.upEvents, a.view.echo !== null], [true, true, 2, true])
 })
 
-test('where echoes never come back the session is Up without them, watched as fast as control packets go', async () => {
+test('BFD stays Up and keeps the fast control interval if Echo packets never return', async () => {
   const { clock, network, a, b } = await pair(need(B), need(A, ECHO))
   b.losesEchoes = true
   a.configure(need(B, ECHO))
@@ -79,7 +79,7 @@ test('where echoes never come back the session is Up without them, watched as fa
   assert.equal(b.isUp, false)
 })
 
-test('echoes switched on and off by another profile do not end the session', async () => {
+test('BFD stays Up when a profile change enables or disables Echo', async () => {
   const { clock, a, b } = await pair()
   for (const echoMs of [20, null, 30, null]) {
     a.configure(need(B, { echoMs }))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Packets that nobody should send to a BFD session of ours: each is dropped by name or harmless, alone and in storms. */
+/**
+ * Tests BFD sessions against malformed and spoofed packets, singly and in floods. Each is either dropped and counted
+ * under a specific reason, or has no harmful effect.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type ControlPacket, encode } from '../../src/bfd/codec.ts'
@@ -10,7 +13,7 @@ const SILENT = 'down peer: BFD: nothing was heard for 300 ms (Control Detection 
 
 type Forgery = (up: ControlPacket) => Uint8Array
 
-/** The packet with a byte changed by hand. */
+/** Returns a forger that encodes the packet and then changes the byte at the given offset. */
 const edited =
   (at: number, change: (byte: number) => number): Forgery =>
   (up) => {
@@ -22,7 +25,7 @@ const saying =
   (fields: Partial<ControlPacket>): Forgery =>
   (up) =>
     encode({ ...up, ...fields })
-/** 24 bytes and a section for authentication. */
+/** Encodes the 24-byte control packet followed by an authentication section. */
 const authenticated: Forgery = (up) => {
   const bytes = Uint8Array.of(...encode(up), 1, 4, 1, 115)
   bytes[1] = (bytes[1] ?? 0) | 0x04
@@ -30,29 +33,31 @@ const authenticated: Forgery = (up) => {
   return bytes
 }
 
-/** What is sent in the name of a peer that is Up, over one hop; its TTL; the counter that it ends in. */
+/**
+ * Spoofed packets for a single-hop session that is Up: case name, forger, TTL, and the drop counter that must increase.
+ */
 const DROPPED: readonly (readonly [string, Forgery, number, string])[] = [
   ['version 0', edited(0, (byte) => byte & 0x1f), 255, 'version'],
   ['version 2', edited(0, (byte) => (byte & 0x1f) | 0x40), 255, 'version'],
-  ['cut short', (up) => encode(up).subarray(0, 23), 255, 'truncated'],
+  ['a truncated payload', (up) => encode(up).subarray(0, 23), 255, 'truncated'],
   ['a length below 24', edited(3, () => 23), 255, 'length'],
-  ['a length beyond the datagram', edited(3, () => 25), 255, 'length'],
+  ['a length greater than the datagram', edited(3, () => 25), 255, 'length'],
   ['a detect multiplier of 0', saying({ detectMult: 0, state: 'Down' }), 255, 'detectMult'],
-  ['my discriminator 0', saying({ myId: 0, state: 'Down' }), 255, 'myDiscriminator'],
-  ['your discriminator 0 while Up', saying({ yourId: 0 }), 255, 'yourDiscriminator'],
-  ['your discriminator 0 while Init', saying({ yourId: 0, state: 'Init' }), 255, 'yourDiscriminator'],
-  ["somebody else's discriminator", saying({ yourId: 0xdead_beef, state: 'Down' }), 255, 'unknownSession'],
-  ['the multipoint bit', edited(1, (byte) => byte | 0x01), 255, 'multipoint'],
-  ['the A bit without its section', edited(1, (byte) => byte | 0x04), 255, 'length'],
-  ['the A bit with a section', authenticated, 255, 'authentication'],
-  ['poll and final together', edited(1, (byte) => byte | 0x30), 255, 'pollAndFinal'],
-  ['"Down" from behind a router', saying({ state: 'Down' }), 254, 'ttl'],
-  ['"AdminDown" from behind a router', saying({ state: 'AdminDown', yourId: 0 }), 254, 'ttl'],
+  ['My Discriminator 0', saying({ myId: 0, state: 'Down' }), 255, 'myDiscriminator'],
+  ['Your Discriminator 0 in state Up', saying({ yourId: 0 }), 255, 'yourDiscriminator'],
+  ['Your Discriminator 0 in state Init', saying({ yourId: 0, state: 'Init' }), 255, 'yourDiscriminator'],
+  ['an unknown Your Discriminator', saying({ yourId: 0xdead_beef, state: 'Down' }), 255, 'unknownSession'],
+  ['the Multipoint bit', edited(1, (byte) => byte | 0x01), 255, 'multipoint'],
+  ['the A bit and no authentication section', edited(1, (byte) => byte | 0x04), 255, 'length'],
+  ['the A bit and an authentication section', authenticated, 255, 'authentication'],
+  ['both the Poll and the Final bit', edited(1, (byte) => byte | 0x30), 255, 'pollAndFinal'],
+  ['state Down and a TTL of 254', saying({ state: 'Down' }), 254, 'ttl'],
+  ['state AdminDown and a TTL of 254', saying({ state: 'AdminDown', yourId: 0 }), 254, 'ttl'],
   ['a TTL of 0', saying({ state: 'Down' }), 0, 'ttl'],
-  ['more than any packet has', () => new Uint8Array(257), 255, 'oversized'],
+  ['a 257-byte payload', () => new Uint8Array(257), 255, 'oversized'],
 ]
 for (const [name, forgery, ttl, reason] of DROPPED) {
-  test(`${name}: dropped as ${reason}, and the session stays`, async () => {
+  test(`BFD drops a packet with ${name} (reason ${reason}) and stays Up`, async () => {
     const { clock, a, b } = await pair()
     const before = a.sessions.drops()[reason] ?? 0
     b.forge(A, forgery(lastOf(b)), ttl)
@@ -62,21 +67,23 @@ for (const [name, forgery, ttl, reason] of DROPPED) {
   })
 }
 
-/** What is heard, and harmless: milliseconds between our packets afterwards, and of silence that ends the session. */
+/**
+ * Unusual but valid packets: case name, fields, and the resulting transmit interval and detection time in milliseconds.
+ */
 const HEARD: readonly (readonly [string, Partial<ControlPacket>, number, number])[] = [
-  ['it can take nothing', { requiredMinRxUs: 0 }, 0, 300],
-  ['it can take anything', { requiredMinRxUs: 1 }, 100, 300],
-  ['it wants to send without a pause', { desiredMinTxUs: 0 }, 100, 300],
-  ['it hardly sends', { desiredMinTxUs: 0xffff_ffff }, 100, 12_884_901.885],
-  ['it can hardly take anything', { requiredMinRxUs: 0xffff_ffff }, 4_294_967.295, 300],
-  ['it is as patient as one can be', { detectMult: 255 }, 100, 25_500],
-  ['it has another discriminator all at once', { myId: 7 }, 100, 300],
-  ['it wants echoes without a pause, and we do none', { requiredMinEchoRxUs: 1 }, 100, 300],
-  ['it gives a reason that nobody has defined', { diag: 'reserved' }, 100, 300],
-  ['it answers a poll that nobody sent', { final: true }, 100, 300],
+  ['a Required Min RX Interval of 0', { requiredMinRxUs: 0 }, 0, 300],
+  ['a Required Min RX Interval of 1 µs', { requiredMinRxUs: 1 }, 100, 300],
+  ['a Desired Min TX Interval of 0', { desiredMinTxUs: 0 }, 100, 300],
+  ['the maximum Desired Min TX Interval', { desiredMinTxUs: 0xffff_ffff }, 100, 12_884_901.885],
+  ['the maximum Required Min RX Interval', { requiredMinRxUs: 0xffff_ffff }, 4_294_967.295, 300],
+  ['a detect multiplier of 255', { detectMult: 255 }, 100, 25_500],
+  ['a changed My Discriminator', { myId: 7 }, 100, 300],
+  ['a Required Min Echo RX Interval of 1 µs while Echo is disabled', { requiredMinEchoRxUs: 1 }, 100, 300],
+  ['a reserved diagnostic code', { diag: 'reserved' }, 100, 300],
+  ['an unsolicited Final bit', { final: true }, 100, 300],
 ]
 for (const [name, fields, intervalMs, detectMs] of HEARD) {
-  test(`${name}: heard, and the next word of the peer counts again`, async () => {
+  test(`BFD accepts a packet with ${name}, and the peer's next packet restores the timers`, async () => {
     const { clock, a, b } = await pair()
     b.forge(A, encode({ ...lastOf(b), ...fields }))
     await clock.advance(1)
@@ -86,7 +93,7 @@ for (const [name, fields, intervalMs, detectMs] of HEARD) {
   })
 }
 
-test('a storm of 20,000 packets in two seconds leaves the session Up, and hides no death', async () => {
+test('BFD stays Up during a flood of 20,000 packets in 2 s and still detects a dead peer', async () => {
   const all = await pair()
   const { clock, network, a, b } = all
   const stranger = new Router({ clock, network }, '192.0.2.66')
@@ -94,13 +101,16 @@ test('a storm of 20,000 packets in two seconds leaves the session Up, and hides 
   await storm(all, stranger)
   assert.deepEqual([a.isUp, b.isUp, a.reports, b.reports], [true, true, ['up peer'], ['up peer']])
   assert.ok((a.sessions.drops()['flood'] ?? 0) > 10_000)
-  assert.ok(a.said.length < 150, `${a.said.length} packets of ours`)
+  assert.ok(a.said.length < 150, `${a.said.length} packets sent`)
   kill({ clock, network }, b)
   await clock.advance(301)
   assert.equal(a.isUp, false)
 })
 
-/** In the peer's name and in a stranger's; what BFD itself takes for the peer's own word is not among it. */
+/**
+ * Floods router A with packets from the peer's address and from an attacker's address. Packets that BFD cannot
+ * distinguish from the real peer's are not included.
+ */
 async function storm({ clock, a, b }: Pair, stranger: Router): Promise<void> {
   const random = randomOf(5880)
   const up = lastOf(b)
@@ -116,7 +126,7 @@ async function storm({ clock, a, b }: Pair, stranger: Router): Promise<void> {
   }
 }
 
-test('a storm of polls is answered no more often than the reflex tells of them', async () => {
+test("BFD replies to a flood of Poll packets no faster than the fast path's rate limit", async () => {
   const { clock, a, b } = await pair()
   const said = a.said.length
   const poll = encode({ ...lastOf(b), poll: true })
@@ -128,7 +138,7 @@ test('a storm of polls is answered no more often than the reflex tells of them',
   assert.deepEqual([a.isUp, a.reports], [true, ['up peer']])
 })
 
-test('what the peer said in an earlier session is for no session now', async () => {
+test('BFD drops replayed packets of an earlier session as unknownSession', async () => {
   const first = await pair()
   const earlier = first.b.said.map(({ datagram }) => datagram.subarray(1))
   const { clock, a, b } = await pair()
@@ -140,17 +150,17 @@ test('what the peer said in an earlier session is for no session now', async () 
   assert.ok((a.sessions.drops()['unknownSession'] ?? 0) > 3)
 })
 
-/** What anybody on the link can say in the name of the peer, who cannot know the discriminators. */
+/** Packets that an attacker on the link can spoof from the peer's address without knowing both discriminators. */
 const UNPROVEN: readonly (readonly [string, Partial<ControlPacket>])[] = [
-  ['"Down", as from a peer that has begun anew', { state: 'Down', yourId: 0, myId: 66 }],
-  ['"Down", as from a peer that hears nothing', { state: 'Down', diag: 'timeExpired', yourId: 0 }],
+  ['Down of a restarted peer', { state: 'Down', yourId: 0, myId: 66 }],
+  ['Down with the diagnostic Control Detection Time Expired', { state: 'Down', diag: 'timeExpired', yourId: 0 }],
   ['"AdminDown"', { state: 'AdminDown', diag: 'adminDown', yourId: 0 }],
-  ['"Down" with our discriminator, which was guessed', { state: 'Down', myId: 66 }],
-  ['"Up" with our discriminator, which was guessed', { myId: 66, requiredMinRxUs: 0, detectMult: 255 }],
-  ['a poll', { state: 'Down', yourId: 0, poll: true, detectMult: 255 }],
+  ['Down with a guessed Your Discriminator', { state: 'Down', myId: 66 }],
+  ['Up with a guessed Your Discriminator', { myId: 66, requiredMinRxUs: 0, detectMult: 255 }],
+  ['Poll', { state: 'Down', yourId: 0, poll: true, detectMult: 255 }],
 ]
 for (const [name, fields] of UNPROVEN) {
-  test(`${name}, from a stranger: changes nothing while the peer speaks, and does not hide its silence`, async () => {
+  test(`a spoofed BFD ${name} neither disturbs a live session nor delays failure detection`, async () => {
     const { clock, a, b } = await pair()
     const [before, said] = [a.view, a.said.length]
     const bytes = encode({ ...lastOf(b), ...fields })
@@ -167,13 +177,13 @@ for (const [name, fields] of UNPROVEN) {
     assert.ok(a.said.slice(said).every(({ packet }) => packet.state === 'Up' && !packet.final))
     b.clock.stop()
     await forgeUntil(() => a.isUp === false, 340)
-    assert.equal(a.isUp, false, 'one detection time after the last word of the peer')
+    assert.equal(a.isUp, false, "the session must be Down one detection time after the peer's last packet")
     await forgeUntil(() => a.reports.length > 1, 3100)
     assert.deepEqual(a.reports, ['up peer', SILENT])
   })
 }
 
-test('strangers speak in the name of the peer all the time: the peer comes Up all the same', async () => {
+test('a BFD session comes Up despite continuous spoofed Down and AdminDown packets', async () => {
   const known = lastOf((await pair()).b)
   const world = newWorld()
   const { clock, network } = world
@@ -190,7 +200,7 @@ test('strangers speak in the name of the peer all the time: the peer comes Up al
   assert.deepEqual([a.isUp, b.isUp, a.reports, b.reports], [true, true, ['up peer'], ['up peer']])
 })
 
-test('a flood in the name of the peer does not keep its own words from us', async () => {
+test("BFD processes the peer's real packets during a flood spoofed from its address", async () => {
   const { clock, a, b } = await pair()
   const forged = encode({ ...lastOf(b), state: 'Down', yourId: 0 })
   b.configure(need(A, { transmitMs: 50, receiveMs: 50 }))

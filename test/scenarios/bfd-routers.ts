@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Two simulated hosts that run BFD with each other, for scenarios: what they are told, and every packet that they send. */
+/**
+ * Fixture of two simulated hosts that run BFD with each other. It records their session reports and every packet that
+ * they send.
+ */
 import { type ControlPacket, decode } from '../../src/bfd/codec.ts'
 import { type BfdNeed, type BfdProfileTimers, BfdSessions, type BfdView } from '../../src/bfd/sessions.ts'
 import { createLog } from '../../src/lib/log.ts'
@@ -11,7 +14,7 @@ import { SimNetwork } from '../sim/network.ts'
 
 export const A = '192.0.2.1'
 export const B = '192.0.2.2'
-/** 100 ms, three of which may be lost. */
+/** Default BFD profile of the tests: an interval of 100 ms and a detect multiplier of 3. */
 export const PROFILE: BfdProfileTimers = {
   transmitMs: 100,
   receiveMs: 100,
@@ -30,7 +33,10 @@ export function newWorld(): World {
   return { clock, network: new SimNetwork(clock) }
 }
 
-/** What a BGPPeer of this name asks for: a session with `address` over one hop, unless told otherwise. */
+/**
+ * Builds the BFD session configuration that a BGPPeer named `peer` requests: by default a single-hop session with
+ * `address`.
+ */
 export function need(
   address: string,
   timers: Partial<BfdProfileTimers> = {},
@@ -50,7 +56,7 @@ export function need(
   }
 }
 
-/** Discriminators that differ from router to router and from start to start. */
+/** Counter that gives each router instance its own seed, so that discriminators differ between routers and restarts. */
 let seeds = 0
 function randomFrom(seed: number): () => number {
   let state = seed
@@ -63,7 +69,7 @@ function randomFrom(seed: number): () => number {
 export type Said = Readonly<{ atMs: number; to: SocketAddress; packet: ControlPacket; datagram: Uint8Array }>
 
 export class Router {
-  /** `up peer`, `down peer: …`. */
+  /** Session transitions reported so far, as `up <peer>` or `down <peer>: <reason>`. */
   readonly reports: string[] = []
   readonly lines: string[] = []
   readonly said: Said[] = []
@@ -71,15 +77,17 @@ export class Router {
   readonly reflex: SimBfdReflex
   readonly sessions: BfdSessions
   readonly address: string
-  /** Its socket by port, for those who send in its name. */
+  /** The router's UDP sockets by port, used to spoof packets from its address. */
   readonly sockets = new Map<number, Datagrams>()
-  /** Routers between it and everybody. */
+  /** Number of intermediate routers between this router and every other host. */
   hops = 0
-  /** What it sends to port 3785, its own echoes and others', gets lost. */
+  /**
+   * Whether to drop everything that this router sends to the Echo port 3785, both originated and looped-back packets.
+   */
   losesEchoes = false
-  /** Datagrams that it sent there. */
+  /** Number of datagrams that this router sent to the Echo port. */
   echoes = 0
-  /** Of each end, whether the peer's forwarding goes on without it (C bit). */
+  /** For each session failure, the peer's Control Plane Independent (C) bit. */
   readonly independent: boolean[] = []
 
   constructor({ clock, network }: World, address: string, others: readonly string[] = []) {
@@ -112,24 +120,27 @@ export class Router {
     return this.sessions.isUp('peer')
   }
 
-  /** Its only session. */
+  /** Status of the router's only BFD session. Throws unless there is exactly one. */
   get view(): BfdView {
     const [view, ...others] = [...this.sessions.views()]
     if (!view || others.length > 0) throw new Error('this router does not have exactly one session')
     return view
   }
 
-  /** Events that the log has, in order. */
+  /** Names of the logged events, in order. */
   get events(): string[] {
     return this.lines.map((line) => /"event":"(\w+)"/.exec(line)?.[1] ?? '')
   }
 
-  /** Sends bytes in its name, as they would arrive with this TTL. */
+  /** Sends raw bytes from this router's address, to arrive with the given TTL. */
   forge(to: string, bytes: Uint8Array, ttl = 255): void {
     this.sockets.get(3784)?.send({ address: to, port: 3784 }, Uint8Array.of(ttl, ...bytes))
   }
 
-  /** The simulated wire has the TTL in a byte before the packet. */
+  /**
+   * Wraps the network to record sent packets and apply the hop count. The simulated wire format prefixes each packet
+   * with a TTL byte.
+   */
   #tapped(network: Network): Pick<Network, 'bindDatagrams'> {
     const bindDatagrams: Network['bindDatagrams'] = async (binding) => {
       const socket = await network.bindDatagrams(binding)
@@ -150,7 +161,10 @@ export class Router {
 
 export type Pair = World & Readonly<{ a: Router; b: Router }>
 
-/** Two routers with these needs, and half a second for them to come Up. */
+/**
+ * Starts two BFD routers with the given session configurations and advances the clock by 500 ms, so that the session
+ * can come Up.
+ */
 export async function pair(ofA: BfdNeed = need(B), ofB: BfdNeed = need(A)): Promise<Pair> {
   const world = newWorld()
   const [a, b] = [new Router(world, A), new Router(world, B)]
@@ -160,7 +174,7 @@ export async function pair(ofA: BfdNeed = need(B), ofB: BfdNeed = need(A)): Prom
   return { ...world, a, b }
 }
 
-/** The process and its host are gone from one moment to the next. */
+/** Kills a router's process and host abruptly, without a final packet. */
 export function kill({ network }: World, router: Router): void {
   network.kill(router.address)
   router.clock.kill()

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** BFD between two routers on a simulated network: coming up, going down, other profiles, roles, sharing, leaving. */
+/**
+ * Tests BFD between two routers on a simulated network: session establishment, failure detection, profile changes,
+ * passive mode, shared sessions and shutdown.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encode } from '../../src/bfd/codec.ts'
@@ -8,7 +11,7 @@ import { A, B, kill, need, newWorld, pair, Router } from './bfd-routers.ts'
 
 const SILENT = 'down peer: BFD: nothing was heard for 300 ms (Control Detection Time Expired)'
 
-test('two that know of each other come Up, agree on their pace by polls, and say nothing new then', async () => {
+test('two BFD routers come Up, negotiate intervals with a Poll Sequence, and then send identical packets', async () => {
   const { clock, network } = newWorld()
   const [a, b] = [new Router({ clock, network }, A), new Router({ clock, network }, B)]
   a.configure(need(B, { transmitMs: 50, receiveMs: 60, detectMult: 5 }))
@@ -34,7 +37,7 @@ test('two that know of each other come Up, agree on their pace by polls, and say
   assert.equal(new Set(since.map(({ datagram }) => Buffer.from(datagram).toString('hex'))).size, 1)
 })
 
-test('while not Up nobody sends more than once a second, nor says so', async () => {
+test('a BFD session that is not Up advertises and uses a transmit interval of 1 s', async () => {
   const { clock, network } = newWorld()
   const a = new Router({ clock, network }, A)
   a.configure(need(B, { transmitMs: 10 }))
@@ -43,7 +46,7 @@ test('while not Up nobody sends more than once a second, nor says so', async () 
   assert.ok(a.said.every(({ packet }) => packet.desiredMinTxUs === 1_000_000 && packet.yourId === 0))
 })
 
-test('a peer that dies is noticed within its detection time, once', async () => {
+test('BFD reports a dead peer once, within the detection time', async () => {
   const { clock, network, a, b } = await pair()
   kill({ clock, network }, b)
   const sinceMs = clock.monotonicMs()
@@ -60,7 +63,7 @@ test('a peer that dies is noticed within its detection time, once', async () => 
   assert.deepEqual(lastDown, { why: SILENT.slice('down peer: BFD: '.length), atMs: ofState })
 })
 
-test('where one hears nothing both are down, the other one detection time later at most; then both are Up again', async () => {
+test('one-way packet loss takes both BFD sides Down within two detection times, and both recover', async () => {
   const { clock, network, a, b } = await pair()
   network.setLoss(B, A, 1)
   assert.ok(await clock.runUntil(() => a.isUp === false, 301))
@@ -73,7 +76,7 @@ test('where one hears nothing both are down, the other one detection time later 
   assert.deepEqual([a.isUp, b.isUp, a.view.upEvents], [true, true, 2])
 })
 
-test('a partition is noticed on both sides, and its end', async () => {
+test('BFD detects a partition on both sides and recovers when it heals', async () => {
   const { clock, network, a, b } = await pair()
   network.partition([A], [B])
   await clock.advance(305)
@@ -89,7 +92,7 @@ test('a partition is noticed on both sides, and its end', async () => {
   assert.deepEqual([a.isUp, b.isUp], [true, true])
 })
 
-test('a packet that is lost now and then is no failure', async () => {
+test('BFD stays Up through occasional packet loss', async () => {
   const { clock, network, a, b } = await pair()
   for (let times = 0; times < 20; times++) {
     network.partition([A], [B])
@@ -100,7 +103,7 @@ test('a packet that is lost now and then is no failure', async () => {
   assert.deepEqual([a.reports, b.reports], [['up peer'], ['up peer']])
 })
 
-test('another profile is agreed on by polls while the session stays Up, to and fro', async () => {
+test('BFD stays Up while a Poll Sequence negotiates a slower profile and then the original one', async () => {
   const { clock, a, b } = await pair()
   const [localId, said] = [a.view.localDiscriminator, b.said.length]
   a.configure(need(B, { transmitMs: 300, receiveMs: 400, detectMult: 5 }, { profile: 'slow' }))
@@ -114,7 +117,7 @@ test('another profile is agreed on by polls while the session stays Up, to and f
   assert.deepEqual([a.reports, b.reports, a.view.localDiscriminator], [['up peer'], ['up peer'], localId])
 })
 
-test('until the peer has agreed to be slower nobody is, and nobody is less patient', async () => {
+test('BFD keeps the old transmit interval and detection time until the Poll Sequence completes', async () => {
   const { clock, network, a } = await pair()
   network.setLoss(A, B, 1)
   a.configure(need(B, { transmitMs: 200, receiveMs: 50 }))
@@ -125,14 +128,14 @@ test('until the peer has agreed to be slower nobody is, and nobody is less patie
   assert.deepEqual([a.isUp, a.view.intervalMs, a.view.detectMs], [true, 200, 300])
 })
 
-test('the same needs again disturb nothing', async () => {
+test('reapplying the same BFD configuration sends no packets and keeps the session Up', async () => {
   const { a } = await pair()
   const said = a.said.length
   for (let times = 0; times < 3; times++) a.configure(need(B))
   assert.deepEqual([a.said.length, a.isUp], [said, true])
 })
 
-test('a passive side is silent until it is spoken to; two of them are for ever', async () => {
+test('a passive BFD router sends nothing until it receives a packet, so two passive routers stay Down', async () => {
   const { clock, network } = newWorld()
   const [a, b] = [new Router({ clock, network }, A), new Router({ clock, network }, B)]
   a.configure(need(B, { passive: true }))
@@ -146,10 +149,14 @@ test('a passive side is silent until it is spoken to; two of them are for ever',
   await clock.advance(400)
   const said = a.said.length
   await clock.advance(60_000)
-  assert.deepEqual([a.isUp, a.said.length], [false, said], 'it has forgotten the peer, and waits to be spoken to')
+  assert.deepEqual(
+    [a.isUp, a.said.length],
+    [false, said],
+    'a passive router must stop sending after the peer times out',
+  )
 })
 
-test('the peer ends BFD: BGP is not told of a failure, neither then nor when it falls silent', async () => {
+test('BFD reports no failure to BGP when the peer signals AdminDown, even if it then stops sending', async () => {
   for (const end of ['close', 'no need'] as const) {
     const { clock, network, a, b } = await pair()
     if (end === 'close') b.sessions.close()
@@ -165,18 +172,18 @@ test('the peer ends BFD: BGP is not told of a failure, neither then nor when it 
   }
 })
 
-test('who needs a session no more says so for a while, slowly, and is silent then', async () => {
+test('a removed BFD session sends a few AdminDown packets at the slow rate and then stops', async () => {
   const { clock, b } = await pair()
   const said = b.said.length
   b.configure()
   await clock.advance(10_000)
   const farewells = b.said.slice(said)
-  assert.ok(farewells.length >= 3 && farewells.length <= 4, `${farewells.length} farewells`)
+  assert.ok(farewells.length >= 3 && farewells.length <= 4, `${farewells.length} AdminDown packets`)
   assert.ok(farewells.every(({ packet }) => packet.state === 'AdminDown' && packet.diag === 'adminDown'))
   assert.deepEqual([b.reports, [...b.sessions.views()]], [['up peer'], []])
 })
 
-test('the end of the process is said three times at once', async () => {
+test('closing the BFD session manager sends three AdminDown packets immediately', async () => {
   const { clock, b } = await pair()
   const said = b.said.length
   b.sessions.close()
@@ -190,7 +197,7 @@ test('the end of the process is said three times at once', async () => {
   assert.deepEqual([b.isUp, [...b.sessions.views()]], [null, []])
 })
 
-test('who needs it again while it says farewell has a new session', async () => {
+test('re-adding a BFD session while it still sends AdminDown creates a new session', async () => {
   const { clock, a, b } = await pair()
   const earlier = b.view.localDiscriminator
   b.configure()
@@ -201,7 +208,7 @@ test('who needs it again while it says farewell has a new session', async () => 
   assert.notEqual(b.view.localDiscriminator, earlier)
 })
 
-test('a peer that begins anew faster than it is missed has another session, and that is no failure of the path', async () => {
+test('BFD reports no path failure when the peer restarts within the detection time', async () => {
   const { clock, network, a, b } = await pair()
   kill({ clock, network }, b)
   const again = new Router({ clock, network }, B)
@@ -212,7 +219,7 @@ test('a peer that begins anew faster than it is missed has another session, and 
   assert.deepEqual([a.view.upEvents, a.view.downEvents], [2, 1])
 })
 
-test('a peer that takes back its session by a Down that answers none of ours, as FRR does, has begun anew', async () => {
+test('BFD treats an unprompted Down from the peer followed by a new session, as FRR does, as a peer restart', async () => {
   const { clock, network, a, b } = await pair()
   const up = b.said.at(-1)?.packet
   assert.ok(up)
@@ -225,7 +232,7 @@ test('a peer that takes back its session by a Down that answers none of ours, as
   assert.deepEqual([a.reports, again.reports, a.view.downEvents], [['up peer', 'up peer'], ['up peer'], 1])
 })
 
-test('a peer that takes back its session and begins no other is down three seconds later', async () => {
+test('BFD reports the peer down 3 s after it signals Down without starting a new session', async () => {
   const { clock, network, a, b } = await pair()
   const up = b.said.at(-1)?.packet
   assert.ok(up)
@@ -238,7 +245,7 @@ test('a peer that takes back its session and begins no other is down three secon
   assert.deepEqual(a.reports, ['up peer', takenBack])
 })
 
-test('a peer that begins anew and does not come up in three seconds is down', async () => {
+test('BFD reports a restarted peer down if its new session is not Up within 3 s', async () => {
   const { clock, network, a, b } = await pair()
   kill({ clock, network }, b)
   const again = new Router({ clock, network }, B)
@@ -251,7 +258,7 @@ test('a peer that begins anew and does not come up in three seconds is down', as
   assert.deepEqual(a.reports, ['up peer', SILENT])
 })
 
-/** A peer that has begun anew and is silent since: whether it is down is not known yet. */
+/** Starts a BFD pair whose peer restarts and then stops sending, so that the failure report is still pending. */
 async function inDoubt() {
   const world = await pair()
   const { clock, network, a, b } = world
@@ -265,14 +272,14 @@ async function inDoubt() {
   return world
 }
 
-test('a peer that begins anew, and is looked for elsewhere before it comes up, is down all the same', async () => {
+test('BFD still reports a restarted peer down if the session changes to multihop during the grace period', async () => {
   const { clock, a } = await inDoubt()
   a.configure(need(B, {}, { link: null }))
   await clock.advance(10_000)
   assert.deepEqual(a.reports, ['up peer', SILENT])
 })
 
-test('a peer that begins anew, and comes up elsewhere in three seconds, is not down', async () => {
+test('BFD does not report a restarted peer down if it comes Up over multihop within 3 s', async () => {
   const { clock, network, a } = await inDoubt()
   a.configure(need(B, {}, { link: null }))
   const again = new Router({ clock, network }, B)
@@ -281,14 +288,14 @@ test('a peer that begins anew, and comes up elsewhere in three seconds, is not d
   assert.deepEqual(a.reports, ['up peer', 'up peer'])
 })
 
-test('a peer that begins anew, and is replaced by another router under its name, is nobody to tell of', async () => {
+test("BFD cancels the pending down report of a restarted peer when the peer's address changes", async () => {
   const { clock, a } = await inDoubt()
   a.configure(need('192.0.2.3', {}, { local: A }))
   await clock.advance(10_000)
   assert.deepEqual(a.reports, ['up peer'])
 })
 
-test('a peer that begins anew, and is needed no more, is nobody to tell of; nor if it is needed again', async () => {
+test('BFD cancels the pending down report of a restarted peer when its session is removed, even if it is re-added', async () => {
   const { clock, a } = await inDoubt()
   a.configure()
   a.configure(need(B))
@@ -296,7 +303,7 @@ test('a peer that begins anew, and is needed no more, is nobody to tell of; nor 
   assert.deepEqual(a.reports, ['up peer'])
 })
 
-test('needs of one place share a session; the first by name counts, and all are told', async () => {
+test('peers with the same endpoint share one BFD session, which uses the first profile by name and notifies all', async () => {
   const { clock, network } = newWorld()
   const [a, b] = [new Router({ clock, network }, A), new Router({ clock, network }, B)]
   const second = need(B, { transmitMs: 700 }, { name: 'second', profile: 'slow' })
@@ -313,7 +320,7 @@ test('needs of one place share a session; the first by name counts, and all are 
   assert.deepEqual([a.reports, b.reports], [['up first second', SILENT.replace('peer', 'second')], ['up peer']])
 })
 
-test('over several hops packets come to port 4784 with the TTL that the profile asks for', async () => {
+test("multihop BFD uses port 4784 and enforces the profile's minimum TTL", async () => {
   for (const [hops, minTtl, isUp] of [
     [0, 254, true],
     [1, 254, true],
@@ -323,7 +330,7 @@ test('over several hops packets come to port 4784 with the TTL that the profile 
     [201, 55, false],
   ] as const) {
     const { a, b } = await routed(hops, minTtl)
-    assert.deepEqual([a.isUp, b.isUp], [isUp, isUp], `${hops} hops, at least ${minTtl}`)
+    assert.deepEqual([a.isUp, b.isUp], [isUp, isUp], `${hops} hops, minimum TTL ${minTtl}`)
     assert.ok(a.said.length > 0 && a.said.every(({ to }) => to.port === 4784))
   }
 })
@@ -338,7 +345,7 @@ async function routed(hops: number, minTtl: number): Promise<Readonly<{ a: Route
   return { a, b }
 }
 
-test('over one hop not a single router may be between', async () => {
+test('single-hop BFD drops packets that have crossed a router', async () => {
   const world = newWorld()
   const [a, b] = [new Router(world, A), new Router(world, B)]
   a.hops = 1
@@ -349,7 +356,7 @@ test('over one hop not a single router may be between', async () => {
   assert.ok((b.sessions.drops()['ttl'] ?? 0) >= 5)
 })
 
-test('another minimum TTL of a session over several hops does not end it', async () => {
+test('changing the minimum TTL of a multihop BFD session takes effect without resetting it', async () => {
   const { clock, a, b } = await pair(need(B, {}, { link: null }), need(A, {}, { link: null }))
   b.hops = 3
   await clock.advance(50)
@@ -361,12 +368,12 @@ test('another minimum TTL of a session over several hops does not end it', async
   assert.deepEqual([a.isUp, a.reports.length], [false, 2])
 })
 
-/** A need over one hop and one over several. */
+/** Builds one single-hop and one multihop BFD session configuration for the same peer. */
 function both(to: string, local = to === A ? B : A, suffix = ''): BfdNeed[] {
   return [need(to, {}, { name: `near${suffix}`, local }), need(to, {}, { name: `far${suffix}`, local, link: null })]
 }
 
-test('one hop and several, IPv4 and IPv6, side by side', async () => {
+test('single-hop and multihop BFD sessions for IPv4 and IPv6 run independently', async () => {
   const { clock, network } = newWorld()
   const [a6, b6] = ['2001:db8::1', '2001:db8::2']
   const [a, b] = [new Router({ clock, network }, A, [a6]), new Router({ clock, network }, B, [b6])]
@@ -388,7 +395,7 @@ test('one hop and several, IPv4 and IPv6, side by side', async () => {
   )
 })
 
-test('the C bit of the peer is told when the session ends', async () => {
+test("BFD reports the peer's Control Plane Independent bit with a session failure", async () => {
   const { clock, network, a, b } = await pair()
   const up = b.said.at(-1)?.packet
   assert.ok(up)
@@ -400,7 +407,7 @@ test('the C bit of the peer is told when the session ends', async () => {
   assert.deepEqual(a.independent, [true])
 })
 
-test('in demand mode of the peer nothing is sent but answers, and it is still watched', async () => {
+test('BFD only replies to polls while the peer is in Demand mode, and still detects its failure', async () => {
   const { clock, network, a, b } = await pair()
   const up = b.said.at(-1)?.packet
   assert.ok(up)
@@ -419,7 +426,7 @@ test('in demand mode of the peer nothing is sent but answers, and it is still wa
   assert.deepEqual(a.reports, ['up peer', SILENT])
 })
 
-test('a process that was stopped does not take its peers for down when it goes on', async () => {
+test('a suspended and resumed BFD process does not report its peers as timed out', async () => {
   const { clock, network, a, b } = await pair()
   b.clock.stop()
   network.suspend(B)
@@ -436,7 +443,7 @@ test('a process that was stopped does not take its peers for down when it goes o
   )
 })
 
-test('while JavaScript is busy for a second nobody is lost', async () => {
+test('BFD sessions stay Up while the JavaScript event loop is blocked for 1 s', async () => {
   const { clock, a, b } = await pair()
   a.reflex.setBusy(true)
   await clock.advance(1000)

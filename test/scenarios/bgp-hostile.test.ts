@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Peers that are silent, that read nothing, that send what they should not, or that never stop doing so. */
+/**
+ * Tests BGP sessions against misbehaving peers: peers that send nothing, read nothing, send malformed messages, or do
+ * so repeatedly.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encode } from '../../src/bgp/codec/codec.ts'
@@ -14,53 +17,58 @@ const hex = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text.repla
 const MARKER = 'ff'.repeat(16)
 const message = (body: string): Uint8Array => hex(MARKER + body)
 
-/** An UPDATE whose attributes are longer than it is: what RFC 7606 cannot save. */
+/** An UPDATE whose attribute length exceeds the message length. RFC 7606 error handling cannot recover from it. */
 const BROKEN_UPDATE = message('0017 02 0000 ffff')
 const endOfRib: Update = { type: 'update', reach: [], unreach: [], attributes: {}, endOfRib: 'ipv4', flaw: null }
 
-/** Comes up, and then does what the test wants. */
+/** Returns a peer script that establishes the session and then runs `after`. */
 const established = (after: (peer: Scripted) => void) => (peer: Scripted) => {
   peer.agree()
   after(peer)
 }
 
-// What is said to each, as code/subcode (RFC 4271 §6, RFC 6608); null: it goes on.
+// Each case gives the expected NOTIFICATION as code/subcode (RFC 4271 §6, RFC 6608), or null if the session must stay
+// up.
 const SENT: [string, (peer: Scripted) => void, string | null][] = [
   ['a marker that is not all ones', (peer) => peer.raw(hex(`00${'ff'.repeat(15)}001304`)), '1/1'],
-  ['another protocol', (peer) => peer.raw(Buffer.from('GET / HTTP/1.1\r\nHost: router\r\n\r\n')), '1/1'],
-  ['length 0', (peer) => peer.raw(message('0000 04')), '1/2'],
-  ['length 18', (peer) => peer.raw(message('0012 04')), '1/2'],
-  ['length 4097', (peer) => peer.raw(message('1001 02')), '1/2'],
-  ['length 65535', (peer) => peer.raw(message('ffff 02')), '1/2'],
-  ['an unknown type', (peer) => peer.raw(message('0013 09')), '1/3'],
-  ['type 0', (peer) => peer.raw(message('0013 00')), '1/3'],
-  ['version 3', (peer) => peer.raw(message('001d 01 03 fbf5 005a 0a000002 00')), '2/1'],
-  ['another AS', (peer) => peer.agree({ ...THEIR_OPEN, asn: 1, capabilities: [] }), '2/2'],
-  ['router ID 0', (peer) => peer.raw(message('001d 01 04 fbf5 005a 00000000 00')), '2/3'],
-  ['hold time 1', (peer) => peer.raw(message('001d 01 04 fbf5 0001 0a000002 00')), '2/6'],
-  ['hold time 2', (peer) => peer.raw(message('001d 01 04 fbf5 0002 0a000002 00')), '2/6'],
-  ['a KEEPALIVE first', (peer) => peer.say(keepalive), '5/1'],
-  ['an UPDATE first', (peer) => peer.say(endOfRib), '5/1'],
+  ['an HTTP request', (peer) => peer.raw(Buffer.from('GET / HTTP/1.1\r\nHost: router\r\n\r\n')), '1/1'],
+  ['message length 0', (peer) => peer.raw(message('0000 04')), '1/2'],
+  ['message length 18', (peer) => peer.raw(message('0012 04')), '1/2'],
+  ['message length 4097', (peer) => peer.raw(message('1001 02')), '1/2'],
+  ['message length 65535', (peer) => peer.raw(message('ffff 02')), '1/2'],
+  ['an unknown message type', (peer) => peer.raw(message('0013 09')), '1/3'],
+  ['message type 0', (peer) => peer.raw(message('0013 00')), '1/3'],
+  ['an OPEN with version 3', (peer) => peer.raw(message('001d 01 03 fbf5 005a 0a000002 00')), '2/1'],
+  ['an OPEN with an unexpected AS', (peer) => peer.agree({ ...THEIR_OPEN, asn: 1, capabilities: [] }), '2/2'],
+  ['an OPEN with router ID 0', (peer) => peer.raw(message('001d 01 04 fbf5 005a 00000000 00')), '2/3'],
+  ['an OPEN with hold time 1', (peer) => peer.raw(message('001d 01 04 fbf5 0001 0a000002 00')), '2/6'],
+  ['an OPEN with hold time 2', (peer) => peer.raw(message('001d 01 04 fbf5 0002 0a000002 00')), '2/6'],
+  ['a KEEPALIVE before the OPEN', (peer) => peer.say(keepalive), '5/1'],
+  ['an UPDATE before the OPEN', (peer) => peer.say(endOfRib), '5/1'],
   ['two OPENs', (peer) => peer.say(THEIR_OPEN, THEIR_OPEN), '5/2'],
   ['an UPDATE before the KEEPALIVE', (peer) => peer.say(THEIR_OPEN, endOfRib), '5/2'],
   ['a second OPEN while Established', established((peer) => peer.say(THEIR_OPEN)), '5/3'],
-  ['an UPDATE that cannot be saved', established((peer) => peer.raw(BROKEN_UPDATE)), '3/1'],
-  ['a KEEPALIVE with contents', established((peer) => peer.raw(message('0014 04 00'))), '1/2'],
-  ['a refresh for a family nobody knows', established((peer) => peer.raw(message('0017 05 4004 00 47'))), null],
-  ['an UPDATE without contents', established((peer) => peer.say(endOfRib)), null],
+  ['an unrecoverably malformed UPDATE', established((peer) => peer.raw(BROKEN_UPDATE)), '3/1'],
+  ['a KEEPALIVE with a body', established((peer) => peer.raw(message('0014 04 00'))), '1/2'],
+  [
+    'a ROUTE-REFRESH for an unknown address family',
+    established((peer) => peer.raw(message('0017 05 4004 00 47'))),
+    null,
+  ],
+  ['an empty UPDATE', established((peer) => peer.say(endOfRib)), null],
   [
     'a thousand KEEPALIVEs at once',
     established((peer) => peer.say(...Array.from({ length: 1000 }, () => keepalive))),
     null,
   ],
   [
-    'one byte at a time',
+    'valid messages one byte at a time',
     (peer) => Buffer.concat([THEIR_OPEN, keepalive].map(bytesOf)).forEach((byte) => peer.raw(Uint8Array.of(byte))),
     null,
   ],
 ]
 for (const [name, behave, expected] of SENT) {
-  test(`${name}: ${expected === null ? 'goes on' : `NOTIFICATION ${expected}, and a new attempt`}`, async () => {
+  test(`a BGP session that receives ${name} ${expected === null ? 'stays up' : `sends NOTIFICATION ${expected} and reconnects`}`, async () => {
     const world = new World()
     const { near, peers } = await scripted(world, (peer, nth) => {
       if (nth === 1) behave(peer)
@@ -76,7 +84,7 @@ for (const [name, behave, expected] of SENT) {
   })
 }
 
-test('a peer that never says anything is given a minute, and is tried again more and more seldom', async () => {
+test('a BGP session times out after 60 s without an OPEN and retries with backoff', async () => {
   const world = new World()
   const { near, peers } = await scripted(world, () => {})
   await world.clock.advance(61_000)
@@ -85,11 +93,11 @@ test('a peer that never says anything is given a minute, and is tried again more
   await world.clock.advance(60 * MINUTE_MS)
   assert.ok(peers.length < 31, `${peers.length} attempts`)
   const waits = near.dials.slice(1).map((at, before) => at - (near.dials[before] ?? 0))
-  assert.ok((waits.at(-1) ?? 0) > 150, 'two minutes at the end, besides the one that it is given')
+  assert.ok((waits.at(-1) ?? 0) > 150, 'the last retry interval must be the 2 min backoff plus the 1 min OPEN timeout')
   assert.ok(peers.filter(({ isClosed }) => !isClosed).length <= 1)
 })
 
-test('a peer that says nothing after its OPEN is given its hold time', async () => {
+test('a BGP session expires the hold timer if the peer sends nothing after its OPEN', async () => {
   const world = new World()
   const { near, peers } = await scripted(world, (peer) => peer.say({ ...THEIR_OPEN, holdSeconds: 9 }))
   await world.clock.advance(9500)
@@ -97,13 +105,13 @@ test('a peer that says nothing after its OPEN is given its hold time', async () 
   assert.equal(peers[0]?.notification, '4/0')
 })
 
-test('a process that was stalled reads what has come before it says that nobody was heard', async () => {
+test('a BGP session reads pending data after a process stall before expiring the hold timer', async () => {
   const world = new World()
   const { near } = await scripted(world, (peer) => {
     peer.agree({ ...THEIR_OPEN, holdSeconds: 9 })
     peer.keepAlive(world.clock, 2900)
   })
-  await world.until(() => near.isUp, 1000, 'it is up')
+  await world.until(() => near.isUp, 1000, 'the session is up')
   for (let stall = 0; stall < 10; stall++) {
     near.process.stop()
     world.network.suspend(NEAR)
@@ -115,7 +123,7 @@ test('a process that was stalled reads what has come before it says that nobody 
   assert.deepEqual(near.log, ['up'])
 })
 
-test('a peer that lives but reads nothing is given eight minutes (RFC 9687)', async () => {
+test('a BGP session closes after 8 minutes if the peer sends but never reads (RFC 9687)', async () => {
   const world = new World()
   const { near } = await scripted(
     world,
@@ -125,7 +133,7 @@ test('a peer that lives but reads nothing is given eight minutes (RFC 9687)', as
     },
     { isDeaf: true },
   )
-  await world.until(() => near.isUp, 5000, 'it is up')
+  await world.until(() => near.isUp, 5000, 'the session is up')
   const dialect = near.negotiated?.dialect
   assert.ok(dialect)
   const bytes = encode(endOfRib, dialect)
@@ -134,15 +142,15 @@ test('a peer that lives but reads nothing is given eight minutes (RFC 9687)', as
     isGood = near.send(bytes)
     written += bytes.length
   }
-  assert.ok(written < 1_000_000, 'it is told to stop')
+  assert.ok(written < 1_000_000, 'send() must signal backpressure')
   assert.ok(near.session.view().waitingBytes > 0)
   await world.clock.advance(7 * MINUTE_MS)
   assert.deepEqual(near.log, ['up'])
-  await world.until(() => !near.isUp, 2 * MINUTE_MS, 'it ends')
+  await world.until(() => !near.isUp, 2 * MINUTE_MS, 'the session closes')
   assert.equal(near.log[1], 'down: the peer has read nothing for 480 s')
 })
 
-test('a peer that reads nothing of nothing loses nothing', async () => {
+test('a BGP session stays up with a peer that never reads if there is nothing to send', async () => {
   const world = new World()
   const { near } = await scripted(
     world,
@@ -155,7 +163,7 @@ test('a peer that reads nothing of nothing loses nothing', async () => {
   assert.deepEqual([near.log, near.isUp], [['up'], true])
 })
 
-test('endless flap: the same malformed UPDATE after each reconnect slows it down, and a counter shows it', async () => {
+test('a BGP session backs off and counts flaps when the peer sends a malformed UPDATE after every reconnect', async () => {
   const world = new World()
   const { near, peers } = await scripted(
     world,
@@ -174,7 +182,7 @@ test('endless flap: the same malformed UPDATE after each reconnect slows it down
   }
 })
 
-test('a flap that ends in something else each time slows down as well', async () => {
+test('a BGP session also backs off when each flap has a different cause', async () => {
   const world = new World()
   const { peers } = await scripted(world, (peer, nth) => {
     peer.agree()
@@ -186,7 +194,7 @@ test('a flap that ends in something else each time slows down as well', async ()
   assert.ok(peers.length < 60, `${peers.length} sessions in an hour`)
 })
 
-test('a peer that takes no capabilities is spoken to without, after a minute', async () => {
+test('a BGP session falls back to an OPEN without capabilities after the peer has rejected them for a minute', async () => {
   const world = new World()
   const { near, peers } = await scripted(world, (peer) => {
     world.clock.after(100, () => {
@@ -195,7 +203,7 @@ test('a peer that takes no capabilities is spoken to without, after a minute', a
       else peer.say({ type: 'notification', code: 2, subcode: 4, data: new Uint8Array(0), reason: '' })
     })
   })
-  await world.until(() => near.isUp, 75_000, 'it is up')
+  await world.until(() => near.isUp, 75_000, 'the session is up')
   const opens = peers.slice(-2).map(({ heard }) => heard[0])
   assert.deepEqual(
     opens.map((open) => (open?.type === 'open' ? open.capabilities.length > 0 : null)),
@@ -204,7 +212,7 @@ test('a peer that takes no capabilities is spoken to without, after a minute', a
   assert.deepEqual([near.negotiated?.dialect.fourOctetAs, near.session.view().families], [false, ['ipv4']])
 })
 
-test('a peer that ends only its own direction is let go', async () => {
+test('a BGP session closes when the peer half-closes the TCP connection', async () => {
   const world = new World()
   const { near, peers } = await scripted(
     world,
@@ -215,14 +223,14 @@ test('a peer that ends only its own direction is let go', async () => {
   assert.equal(peers[0]?.isClosed, true)
 })
 
-test('who is told to go and stays is cut off after two seconds, whatever it sends until then', async () => {
+test('a stopped BGP session drops the connection after 2 s if the peer keeps sending instead of closing', async () => {
   const world = new World()
   const { near, peers } = await scripted(
     world,
     established(() => {}),
     { isDeaf: true },
   )
-  await world.until(() => near.isUp, 1000, 'it is up')
+  await world.until(() => near.isUp, 1000, 'the session is up')
   near.session.stop({ kind: 'removed', text: '' })
   const goneAt = near.session.gone().then(() => world.seconds())
   const stoppedAt = world.seconds()
@@ -234,7 +242,7 @@ test('who is told to go and stays is cut off after two seconds, whatever it send
   assert.deepEqual([near.updates, near.log], [[], ['up', 'down: the peer was removed from our configuration']])
 })
 
-test('who dials a stopped session, or one that is Established, is told so', async () => {
+test('a stopped or Established BGP session rejects incoming connections with a NOTIFICATION', async () => {
   const world = new World()
   const speaker = await Speaker.on(world, {
     address: NEAR,
@@ -266,7 +274,7 @@ test('who dials a stopped session, or one that is Established, is told so', asyn
   assert.deepEqual([speaker.isUp, speaker.log], [true, ['up']])
 })
 
-test('who dials again and again, and hangs up never, holds no more than a few sockets', async () => {
+test('a BGP session keeps at most 8 sockets open when a peer connects repeatedly and never closes', async () => {
   const world = new World()
   const config = { ...NEAR_CONFIG, passive: true }
   const { session } = await Speaker.on(world, { address: NEAR, peer: FAR, config })
@@ -295,7 +303,7 @@ test('who dials again and again, and hangs up never, holds no more than a few so
   }
 })
 
-test('any bytes: the session ends or goes on, and comes back', async () => {
+test('a BGP session survives randomly corrupted messages and eventually re-establishes', async () => {
   for (let seed = 1; seed <= 200; seed++) {
     const world = new World(seed)
     const whole = Buffer.concat([THEIR_OPEN, keepalive, endOfRib, keepalive].map(bytesOf))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is told of a real session with a router, in simulated time: document, metrics, and messages in the log. */
+/**
+ * Tests the BGP looking glass against a session with a simulated router: the admin API response, the metrics and the
+ * message log.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BgpSpeaker } from '../../src/bgp/speaker.ts'
@@ -51,7 +54,7 @@ async function looking() {
   return { world, router, lines, debug, speaker, told, metrics }
 }
 
-test('from a peer that is dialled to a route that it was told, and back to nothing', async () => {
+test("the looking glass shows a peer's state, routes, metrics and messages from the first dial until its removal", async () => {
   const { world, debug, lines, speaker, told, metrics } = await looking()
   const path = { localPref: null, communities: [0xffff_ff01], largeCommunities: [], med: 7, prepend: [] }
   speaker.set('default/web', [{ peer: 'tor', route: { prefix: PREFIX, ...path } }])
@@ -59,7 +62,7 @@ test('from a peer that is dialled to a route that it was told, and back to nothi
   speaker.configure([setupOf('tor', TOR)])
   assert.deepEqual(fieldAt(told(), 'held'), [{ peer: 'tor', prefix: '192.0.2.1/32', why: 'notEstablished' }])
   assert.deepEqual(debug.debugBgp(TOR, true), ['tor'])
-  await world.until(() => listAt(told(), 'routes').length > 0, 60_000, 'the route is told')
+  await world.until(() => listAt(told(), 'routes').length > 0, 60_000, 'the route is advertised')
 
   const document = told()
   assert.equal(fieldAt(listAt(document, 'peers')[0], 'state'), 'Established')
@@ -82,13 +85,13 @@ test('from a peer that is dialled to a route that it was told, and back to nothi
   assert.doesNotMatch(metrics.render(), /10\.0\.0\.1/)
 })
 
-test('a session that ends announces nothing, and says why it has ended', async () => {
+test('the looking glass shows why a BGP session closed and reports it as down in the metrics', async () => {
   const { world, router, lines, debug, speaker, told, metrics } = await looking()
   speaker.planned()
   speaker.configure([setupOf('tor', TOR)])
   const state = () => fieldAt(listAt(told(), 'peers')[0], 'state')
   await world.until(() => state() === 'Established', 60_000, 'the session is up')
-  assert.deepEqual(lines, [], 'nobody has asked for messages')
+  assert.deepEqual(lines, [], 'messages must not be logged until debugging is enabled')
   debug.debugBgp('tor', true)
   router.of(NODE).session.stop({ kind: 'drain', text: 'moved to rack 4' })
   await world.until(() => state() !== 'Established', 10_000, 'the session is down')

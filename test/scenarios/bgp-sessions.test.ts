@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Two of our own sessions talk to each other, and lose each other. In simulated time. */
+/**
+ * Tests two BGP sessions of this implementation against each other in simulated time: establishment, collisions,
+ * failures and graceful restart.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encode } from '../../src/bgp/codec/codec.ts'
@@ -19,11 +22,11 @@ const endOfRib: Message = {
 
 async function up(world: World, ...speakers: Parameters<typeof pair> extends [World, ...infer Rest] ? Rest : never) {
   const both = await pair(world, ...speakers)
-  await world.until(() => both.near.isUp && both.far.isUp, 10_000, 'both are up')
+  await world.until(() => both.near.isUp && both.far.isUp, 10_000, 'both sessions are up')
   return both
 }
 
-test('a session comes up, stays up, and both sides agree on what it is', async () => {
+test('a BGP session establishes and stays up, and both sides report the same negotiated parameters', async () => {
   const world = new World()
   const { near, far } = await up(world)
   await world.clock.advance(60 * MINUTE_MS)
@@ -38,14 +41,14 @@ test('a session comes up, stays up, and both sides agree on what it is', async (
   assert.deepEqual([ours.families, ours.holdMs, ours.keepaliveMs], [['ipv4', 'ipv6'], 90_000, 30_000])
   assert.equal(ours.counters.sent.open, 1)
   assert.deepEqual([ours.counters.ups, ours.counters.downs, ours.lastError], [1, 0, null])
-  // Every 22.5 to 30 s, and one that answers the OPEN.
+  // One KEEPALIVE is sent every 22.5 to 30 s, plus one in reply to the OPEN.
   const { keepalive } = ours.counters.sent
   assert.ok(keepalive > 121 && keepalive < 161, `${keepalive}`)
   assert.deepEqual(Object.keys(ours.timersMs).toSorted(), ['hold', 'keepalive', 'sendHold'])
   assert.ok((ours.timersMs.hold ?? 0) > 59_000)
 })
 
-test('UPDATEs and refreshes arrive', async () => {
+test('a BGP session delivers and counts UPDATE and ROUTE-REFRESH messages', async () => {
   const world = new World()
   const { near, far } = await up(world)
   const dialect = near.negotiated?.dialect
@@ -64,28 +67,28 @@ test('UPDATEs and refreshes arrive', async () => {
   assert.deepEqual([received.update, received.routeRefresh], [1, 1])
 })
 
-test('both dial and both listen: one connection is left, whatever the network does', async () => {
+test('BGP collision resolution leaves exactly one connection under random network delays', async () => {
   let collisions = 0
   for (let seed = 1; seed <= 60; seed++) {
     const world = new World(seed)
     const both = { listens: true }
-    // Who has the higher router ID differs from seed to seed.
+    // The side with the higher router ID alternates between seeds.
     const [one, other] = seed % 2 === 0 ? [1, 2] : [2, 1]
     const near = { ...both, config: { ...NEAR_CONFIG, routerId: one } }
     const far = { ...both, config: { ...FAR_CONFIG, routerId: other } }
     const speakers = await pair(world, near, far)
     world.network.setDelayMs('*', '*', [1, 1 + world.random() * 100])
-    await world.until(() => speakers.near.isUp && speakers.far.isUp, 60_000, `seed ${seed}: both are up`)
+    await world.until(() => speakers.near.isUp && speakers.far.isUp, 60_000, `seed ${seed}: both sessions are up`)
     await world.clock.advance(10 * MINUTE_MS)
     assert.ok(speakers.near.isUp && speakers.far.isUp, `seed ${seed}`)
     const [ours, theirs] = [speakers.near.session.view(), speakers.far.session.view()]
-    assert.notEqual(ours.isAccepted, theirs.isAccepted, `seed ${seed}: both speak on the same one`)
+    assert.notEqual(ours.isAccepted, theirs.isAccepted, `seed ${seed}: both sides must use the same connection`)
     collisions += ours.counters.sent.notification + theirs.counters.sent.notification > 0 ? 1 : 0
   }
   assert.ok(collisions > 30, `${collisions} collisions`)
 })
 
-test('collision: of two that dial at the same moment the one with the higher router ID has dialled', async () => {
+test('BGP collision resolution keeps the connection initiated by the side with the higher router ID', async () => {
   for (const [ours, theirs] of [
     [1, 2],
     [2, 1],
@@ -95,32 +98,36 @@ test('collision: of two that dial at the same moment the one with the higher rou
     const near = { listens: true, config: { ...NEAR_CONFIG, routerId: ours } }
     const far = { listens: true, config: { ...FAR_CONFIG, routerId: theirs } }
     const speakers = await pair(world, near, far)
-    await world.until(() => speakers.near.isUp && speakers.far.isUp, 10_000, 'both are up')
+    await world.until(() => speakers.near.isUp && speakers.far.isUp, 10_000, 'both sessions are up')
     assert.equal(speakers.near.session.view().isAccepted, theirs > ours)
     assert.deepEqual([speakers.near.log, speakers.far.log], [['up'], ['up']])
   }
 })
 
-test('both dial and both wait after flaps: who is rejected lets itself be dialled, and they meet', async () => {
+test('two active BGP speakers reconnect after each of nine flaps although both back off', async () => {
   for (let seed = 1; seed <= 20; seed++) {
     const world = new World(seed)
     const { near, far } = await up(world, { listens: true }, { config: FAR_CONFIG })
     for (let flap = 0; flap < 9; flap++) {
       near.session.peerDown('BFD', false)
       far.session.peerDown('BFD', false)
-      await world.until(() => near.isUp && far.isUp, 150_000, `seed ${seed}: both are up after ${flap + 1} flaps`)
+      await world.until(
+        () => near.isUp && far.isUp,
+        150_000,
+        `seed ${seed}: both sessions are up after ${flap + 1} flaps`,
+      )
     }
   }
 })
 
-test('a peer that falls silent is noticed when the hold time is over, and is found again when it is back', async () => {
+test('a BGP session detects an unresponsive peer at hold timer expiry and reconnects when it returns', async () => {
   const world = new World()
   const { near, far } = await up(world)
   await world.clock.advance(5 * MINUTE_MS)
   world.network.kill(FAR)
   far.process.kill()
   const lostAt = world.seconds()
-  await world.until(() => !near.isUp, 2 * MINUTE_MS, 'it is noticed')
+  await world.until(() => !near.isUp, 2 * MINUTE_MS, 'the failure is detected')
   const noticedAfter = world.seconds() - lostAt
   assert.ok(noticedAfter > 60 && noticedAfter <= 90, `${noticedAfter} s`)
   assert.equal(near.log[1], 'down: hold time expired: nothing was heard from the peer for 90 s')
@@ -128,11 +135,11 @@ test('a peer that falls silent is noticed when the hold time is over, and is fou
   await world.clock.advance(30 * MINUTE_MS)
   const anew = await Speaker.on(world, { address: FAR, peer: NEAR, config: passive(FAR_CONFIG), listens: true })
   anew.session.start()
-  // A dial that hangs, and a wait of 30 s at most.
-  await world.until(() => near.isUp && anew.isUp, 45_000, 'it is found again')
+  // Allow for one dial timeout plus a retry delay of at most 30 s.
+  await world.until(() => near.isUp && anew.isUp, 45_000, 'the session is re-established')
 })
 
-test('hold time 0: silence is no fault', async () => {
+test('a BGP session with hold time 0 sends no periodic KEEPALIVEs and never times out', async () => {
   const world = new World()
   const { near } = await up(world, {}, { config: passive({ ...FAR_CONFIG, holdMs: 0 }) })
   world.network.kill(FAR)
@@ -140,7 +147,7 @@ test('hold time 0: silence is no fault', async () => {
   assert.deepEqual([near.isUp, near.session.view().counters.sent.keepalive], [true, 1])
 })
 
-test('a cut of a minute and a half ends a session, one of a minute does not', async () => {
+test('a BGP session survives a partition of 55 s but not one of 95 s', async () => {
   for (const [cutMs, log] of [
     [55_000, ['up']],
     [95_000, ['up', 'down: hold time expired: nothing was heard from the peer for 90 s', 'up']],
@@ -159,7 +166,7 @@ test('a cut of a minute and a half ends a session, one of a minute does not', as
   }
 })
 
-test('drained: the peer reads why, and nothing is left', async () => {
+test('draining a BGP session sends the shutdown communication and stops reconnecting until restarted', async () => {
   const world = new World()
   const { near, far } = await up(world)
   near.session.stop({ kind: 'drain', text: 'node1 is being replaced' })
@@ -172,10 +179,10 @@ test('drained: the peer reads why, and nothing is left', async () => {
   await world.clock.advance(60 * MINUTE_MS)
   assert.deepEqual([near.state, near.dials.length, near.send(new Uint8Array(19))], ['Idle', 1, false])
   near.session.start()
-  await world.until(() => near.isUp && far.isUp, 10_000, 'started again, it comes back')
+  await world.until(() => near.isUp && far.isUp, 10_000, 'the session comes back after start()')
 })
 
-test('stopped sessions leave no timer behind', async () => {
+test('stopped BGP sessions leave no pending timers', async () => {
   const world = new World()
   const { near, far } = await up(world)
   near.session.stop({ kind: 'removed', text: '' })
@@ -184,7 +191,7 @@ test('stopped sessions leave no timer behind', async () => {
   assert.equal(world.clock.waiting, 0)
 })
 
-test('removed, changed, and broken by BFD: each says so', async () => {
+test('a BGP session sends the matching Cease subcode for removal, reconfiguration and BFD failure', async () => {
   for (const [end, subcode] of [
     [(speaker: Speaker) => speaker.session.stop({ kind: 'removed', text: '' }), 'peer de-configured'],
     [(speaker: Speaker) => speaker.session.stop({ kind: 'reconfigured', text: '' }), 'other configuration change'],
@@ -198,15 +205,15 @@ test('removed, changed, and broken by BFD: each says so', async () => {
   }
 })
 
-test('after BFD has ended it, it is tried again at once', async () => {
+test('a BGP session reconnects immediately after BFD takes it down', async () => {
   const world = new World()
   const { near, far } = await up(world)
   near.session.peerDown('BFD: detection time expired', false)
-  await world.until(() => near.isUp && far.isUp, 1000, 'it is back')
+  await world.until(() => near.isUp && far.isUp, 1000, 'the session is re-established')
   assert.deepEqual(near.log, ['up', 'down: BFD: detection time expired', 'up'])
 })
 
-test('graceful restart: no NOTIFICATION, stale until End-of-RIB, and the R bit until it is back', async () => {
+test('BGP graceful restart sends no NOTIFICATION, sets the R bit, and keeps routes stale until End-of-RIB', async () => {
   const world = new World()
   const config = { ...NEAR_CONFIG, gracefulRestart }
   const { near, far } = await up(world, { config })
@@ -219,7 +226,7 @@ test('graceful restart: no NOTIFICATION, stale until End-of-RIB, and the R bit u
   assert.deepEqual(far.session.view().stale, ['ipv4', 'ipv6'])
   const anew = await Speaker.on(world, { address: NEAR, peer: FAR, config, restarting: true })
   anew.session.start()
-  await world.until(() => anew.isUp && far.isUp, 10_000, 'it is back')
+  await world.until(() => anew.isUp && far.isUp, 10_000, 'the session is re-established')
   assert.equal(far.negotiated?.peerRestart?.restarting, true)
   const dialect = anew.negotiated?.dialect
   assert.ok(dialect)
@@ -230,7 +237,7 @@ test('graceful restart: no NOTIFICATION, stale until End-of-RIB, and the R bit u
   }
 })
 
-test('graceful restart: routes of a peer that does not come back are stale no longer than it said', async () => {
+test("BGP graceful restart keeps stale routes no longer than the peer's advertised restart time", async () => {
   const world = new World()
   const { near, far } = await up(world, { config: { ...NEAR_CONFIG, gracefulRestart } })
   near.session.stop({ kind: 'handover', text: '' })
@@ -240,7 +247,7 @@ test('graceful restart: routes of a peer that does not come back are stale no lo
   assert.deepEqual(far.session.view().stale, [])
 })
 
-test('graceful restart: killed and back before anybody noticed, it takes the place of its old connection', async () => {
+test("with BGP graceful restart, a restarted speaker's connection replaces the old one that is still Established", async () => {
   const world = new World()
   const config = { ...NEAR_CONFIG, gracefulRestart }
   const { near, far } = await up(world, { config })
@@ -249,12 +256,12 @@ test('graceful restart: killed and back before anybody noticed, it takes the pla
   world.network.kill(NEAR)
   const anew = await Speaker.on(world, { address: NEAR, peer: FAR, config, restarting: true })
   anew.session.start()
-  await world.until(() => anew.isUp && far.isUp, 5000, 'it is back')
+  await world.until(() => anew.isUp && far.isUp, 5000, 'the session is re-established')
   assert.deepEqual(anew.log, ['up'])
   assert.equal(far.log.filter((line) => line === 'up').length, 2)
 })
 
-test('iBGP between two that have the same router ID does not come up, and both say why', async () => {
+test('an iBGP session between speakers with the same router ID fails and reports the reason', async () => {
   const world = new World()
   const same = { localAsn: 64_500, remoteAs: 'internal', routerId: 7 } as const
   const { near, far } = await pair(
@@ -271,7 +278,7 @@ test('iBGP between two that have the same router ID does not come up, and both s
   assert.ok(near.dials.length < 20, `${near.dials.length} dials`)
 })
 
-test('nobody listens: dialled after 1, 2, 4 … 10 s, and found when somebody does', async () => {
+test('a BGP session retries a refused connection with exponential backoff from 1 s to 10 s', async () => {
   const world = new World()
   world.network.host(FAR)
   const near = await Speaker.on(world, { address: NEAR, peer: FAR, config: NEAR_CONFIG })

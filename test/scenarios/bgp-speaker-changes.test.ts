@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A speaker whose configuration changes, whose peers come and go, and which restarts itself. In simulated time. */
+/**
+ * Tests a BGP speaker in simulated time while its configuration changes, its peers fail and return, and it restarts.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Open } from '../../src/bgp/codec/message.ts'
@@ -25,7 +27,7 @@ type Fields = Parameters<typeof setupOf>[2]
 const setups = (of: Partial<Record<(typeof NAMES)[number], Fields>> = {}): PeerSetup[] =>
   NAMES.map((name, at) => setupOf(name, ADDRESSES[at] ?? '', of[name]))
 
-/** A node and three routers, all up, with one route to each. */
+/** Starts a node and three routers, and waits until every session is up and has received one route. */
 async function three(fields: Fields = {}) {
   const world = new SpeakerWorld()
   const node = new NodeUnderTest(world, NODE)
@@ -36,11 +38,11 @@ async function three(fields: Fields = {}) {
   node.speaker.planned()
   node.speaker.configure(setups())
   const isUp = () => NAMES.every((name) => node.isUp(name))
-  await world.until(() => isUp() && told.every(({ endsOfRib }) => endsOfRib.length === 1), 5000, 'all are up')
+  await world.until(() => isUp() && told.every(({ endsOfRib }) => endsOfRib.length === 1), 5000, 'all sessions are up')
   return { world, node, told, isUp }
 }
 
-test('the same setups again, in another order: nobody hears anything', async () => {
+test('BgpSpeaker sends nothing when the same peer configurations are applied again in any order', async () => {
   const { world, node, told } = await three()
   const before = told.map(({ heard }) => heard)
   node.speaker.configure(structuredClone(setups()))
@@ -61,12 +63,12 @@ const OTHERS: readonly (readonly [string, PeerSetup])[] = [
   ['router ID', setupOf('tor1', ADDRESSES[1], { routerId: 7 })],
   ['remote AS', setupOf('tor1', ADDRESSES[1], { remoteAs: 64_600 })],
   ['families', setupOf('tor1', ADDRESSES[1], { families: ['ipv4', 'ipv6'] })],
-  ['next hops', setupOf('tor1', ADDRESSES[1], { extendedNextHop: true })],
+  ['extended next hop setting', setupOf('tor1', ADDRESSES[1], { extendedNextHop: true })],
   ['restarts', setupOf('tor1', ADDRESSES[1], { gracefulRestart: { restartSeconds: 60 } })],
-  ['host name', setupOf('tor1', ADDRESSES[1], { hostname: 'node1' })],
+  ['hostname', setupOf('tor1', ADDRESSES[1], { hostname: 'node1' })],
   ['source address', dialledOf({ from: NODE })],
   ['device', dialledOf({ device: 'vrf1' })],
-  ['hop limit', dialledOf({ minTtl: 254 })],
+  ['minimum TTL', dialledOf({ minTtl: 254 })],
 ]
 
 function dialledOf(fields: object): PeerSetup {
@@ -75,14 +77,14 @@ function dialledOf(fields: object): PeerSetup {
 }
 
 for (const [what, setup] of OTHERS) {
-  test(`another ${what} of one peer: a new session with this one, at once, and nothing for the others`, async () => {
+  test(`BgpSpeaker immediately resets only the affected session when a peer's ${what} changes`, async () => {
     const { world, node, told } = await three()
     const before = told.map(({ heard }) => heard)
     node.speaker.configure([...setups().filter(({ name }) => name !== 'tor1'), setup])
     await world.until(
       () => node.isUp('tor1') && told[1]?.routes.size === 1 && told[1].log.length === 3,
       1000,
-      'it is up',
+      'the session is up',
     )
     assert.deepEqual(told[1]?.log, ['up', 'down: the peer says: Cease: other configuration change', 'up'])
     assert.deepEqual([told[0]?.heard, told[2]?.heard], [before[0], before[2]])
@@ -91,7 +93,7 @@ for (const [what, setup] of OTHERS) {
   })
 }
 
-test('other intervals of one peer take effect without a new session', async () => {
+test('BgpSpeaker applies changed keepalive and connect intervals without resetting the session', async () => {
   const { world, node, told } = await three()
   node.speaker.configure(setups({ tor1: { keepaliveMs: 5000, connectMs: 3000 } }))
   const before = told.map(({ session }) => session.view().counters.received.keepalive)
@@ -103,14 +105,14 @@ test('other intervals of one peer take effect without a new session', async () =
   assert.deepEqual(node.story('tor1'), ['up'])
 })
 
-test('a peer that is removed hears so, others do not; added again it comes up after the old session is gone', async () => {
+test('BgpSpeaker sends Cease only to a removed peer, and reconnects a re-added peer after the old session closes', async () => {
   const { world, node, told, isUp } = await three()
   const before = told.map(({ heard }) => heard)
   const [tor0, tor1, tor2] = setups()
   assert.ok(tor0 && tor1 && tor2)
   node.speaker.configure([tor0, tor2])
   node.speaker.configure([tor0, tor1, tor2])
-  await world.until(isUp, 1000, 'all are up')
+  await world.until(isUp, 1000, 'all sessions are up')
   assert.deepEqual(told[1]?.log, ['up', 'down: the peer says: Cease: peer de-configured', 'up'])
   node.speaker.configure([tor0, tor2])
   await world.clock.advance(MINUTE_MS)
@@ -125,7 +127,7 @@ test('a peer that is removed hears so, others do not; added again it comes up af
   )
 })
 
-test('changed twice in a row, a peer is dialled when the first session is gone, and once', async () => {
+test('BgpSpeaker dials a peer once, after the old session has closed, when its configuration changes twice', async () => {
   const { world, node, told } = await three()
   world.network.suspend(ADDRESSES[1])
   told[1]?.process.stop()
@@ -133,20 +135,20 @@ test('changed twice in a row, a peer is dialled when the first session is gone, 
   await world.clock.advance(100)
   node.speaker.configure(setups({ tor1: { holdMs: 60_000 } }))
   await world.clock.advance(1800)
-  assert.equal(node.sockets.dials.length, 3, 'who does not hang up is waited for')
+  assert.equal(node.sockets.dials.length, 3, 'the speaker must wait for the old connection to close')
   await world.clock.advance(200)
   assert.equal(node.sockets.dials.length, 4)
 })
 
-test('a peer at another address is left, and found there', async () => {
+test("BgpSpeaker closes the old session and dials the new address when a peer's address changes", async () => {
   const { world, node, told } = await three()
   const moved = await Router.at(world, '10.0.1.9', [NODE])
   node.speaker.configure([...setups().slice(0, 2), setupOf('tor2', '10.0.1.9')])
-  await world.until(() => moved.of(NODE).routes.size === 1, 1000, 'it is found')
+  await world.until(() => moved.of(NODE).routes.size === 1, 1000, 'the router at the new address has the route')
   assert.deepEqual(told[2]?.log, ['up', 'down: the peer says: Cease: other configuration change'])
 })
 
-test('a peer that is withheld keeps its session as long as that lives, and is not dialled any more', async () => {
+test('BgpSpeaker keeps an established session when dialing its peer is blocked, but does not redial', async () => {
   const { world, node, told } = await three()
   const without = setups().map((setup) => (setup.name === 'tor1' ? withheldOf(setup) : setup))
   node.speaker.configure(without)
@@ -159,10 +161,10 @@ test('a peer that is withheld keeps its session as long as that lives, and is no
   assert.deepEqual([node.view('tor1').session.state, node.sockets.dials.length], ['Idle', 3])
   assert.deepEqual(node.story('tor1'), ['up', 'down: the peer says: Cease: administrative shutdown'])
   node.speaker.configure(setups())
-  await world.until(() => node.isUp('tor1'), 100, 'it is dialled at once')
+  await world.until(() => node.isUp('tor1'), 100, 'the peer is dialled immediately')
 })
 
-test('a peer that is withheld while it does not answer is not dialled any more, and tells nothing', async () => {
+test('BgpSpeaker stops retrying an unreachable peer, without emitting events, when dialing it is blocked', async () => {
   const world = new SpeakerWorld()
   const node = new NodeUnderTest(world, NODE)
   const setup = setupOf('tor0', ADDRESSES[0])
@@ -177,7 +179,7 @@ test('a peer that is withheld while it does not answer is not dialled any more, 
   assert.equal(node.view('tor0').session.state, 'Idle')
 })
 
-test('a peer that was never to be dialled is known, and shows why', async () => {
+test('BgpSpeaker lists a peer that cannot be dialled, with the reason', async () => {
   const { world, node } = await three()
   const setup: PeerSetup = {
     ...setupOf('spine', '10.0.9.9'),
@@ -190,24 +192,24 @@ test('a peer that was never to be dialled is known, and shows why', async () => 
   assert.equal(node.sockets.dials.length, 3)
 })
 
-test('BFD down: the peer hears Cease 6/10 at once (RFC 9384), its routes are gone, and it is dialled anew', async () => {
+test('BgpSpeaker sends Cease 6/10 (RFC 9384) and redials only the affected peer when BFD goes down', async () => {
   const { world, node, told } = await three()
   const before = told.map(({ heard }) => heard)
   node.speaker.peerDown('tor1', 'BFD says that the peer is down')
   node.speaker.peerDown('nobody', 'BFD')
-  await world.until(() => told[1]?.log.length === 3, 1000, 'it is back')
+  await world.until(() => told[1]?.log.length === 3, 1000, 'the session is re-established')
   assert.deepEqual(told[1]?.log, ['up', 'down: the peer says: Cease: BFD down', 'up'])
   assert.deepEqual(node.story('tor1').slice(0, 2), ['up', 'down: BFD says that the peer is down'])
   assert.deepEqual([told[0]?.heard, told[2]?.heard], [before[0], before[2]])
 })
 
-test('BFD up: an attempt that waits begins now', async () => {
+test('BgpSpeaker skips the connect retry delay when BFD comes up', async () => {
   const world = new SpeakerWorld()
   const node = new NodeUnderTest(world, NODE)
   node.speaker.configure([setupOf('tor0', ADDRESSES[0], { connectMs: 3_600_000 })])
-  // Refused, and refused again after an hour.
+  // The connection is refused, and the next attempt is not due for an hour.
   const host = world.peers.host([ADDRESSES[0]])
-  await world.until(() => node.story('tor0').length === 1, MINUTE_MS, 'it is refused')
+  await world.until(() => node.story('tor0').length === 1, MINUTE_MS, 'the connection is refused')
   world.network.kill(ADDRESSES[0])
   assert.equal(host.dials.length, 0)
   await Router.at(world, ADDRESSES[0], [NODE])
@@ -215,10 +217,10 @@ test('BFD up: an attempt that waits begins now', async () => {
   assert.equal(node.sockets.dials.length, 1)
   node.speaker.peerUp('tor0')
   node.speaker.peerUp('nobody')
-  await world.until(() => node.isUp('tor0'), 100, 'it is up')
+  await world.until(() => node.isUp('tor0'), 100, 'the session is up')
 })
 
-test('a node that restarts gracefully (RFC 4724) says so until the peer is back, and hands everything over anew', async () => {
+test('BgpSpeaker sets the R bit only on the first session after a graceful restart (RFC 4724) and resends all routes', async () => {
   const graceful = { gracefulRestart: { restartSeconds: 120 } }
   const world = new SpeakerWorld()
   const first = new NodeUnderTest(world, NODE)
@@ -227,7 +229,7 @@ test('a node that restarts gracefully (RFC 4724) says so until the peer is back,
   first.speaker.set('a', routesTo(['tor0'], A))
   first.speaker.planned()
   first.speaker.configure([setup])
-  await world.until(() => told.endsOfRib.length === 1, 5000, 'it is told')
+  await world.until(() => told.endsOfRib.length === 1, 5000, 'the router has received End-of-RIB')
   assert.deepEqual(restartOf(told.session.view().received), { restarting: false, notification: true })
   const closing = first.speaker.close(() => ({ kind: 'handover', text: '' }))
   await world.clock.advance(2000)
@@ -239,7 +241,11 @@ test('a node that restarts gracefully (RFC 4724) says so until the peer is back,
   const second = new NodeUnderTest(world, NODE, { restarting: true })
   second.speaker.configure([setup])
   second.speaker.set('a', routesTo(['tor0'], A))
-  await world.until(() => told.log.length === 3 && told.routes.size === 1, 5000, 'it is told again')
+  await world.until(
+    () => told.log.length === 3 && told.routes.size === 1,
+    5000,
+    'the router has received the route again',
+  )
   assert.deepEqual(restartOf(told.session.view().received), { restarting: true, notification: true })
   await world.clock.advance(100)
   assert.deepEqual([told.endsOfRib, told.session.view().stale], [[], ['ipv4']])
@@ -247,13 +253,13 @@ test('a node that restarts gracefully (RFC 4724) says so until the peer is back,
   await world.clock.advance(100)
   assert.deepEqual([told.endsOfRib, told.session.view().stale], [['ipv4'], []])
 
-  // A new session of the same process is no restart.
+  // A second session of the same process must not be flagged as a restart.
   second.speaker.configure([setupOf('tor0', ADDRESSES[0], { ...graceful, hostname: 'node1' })])
-  await world.until(() => told.log.length === 5, 1000, 'it is up again')
+  await world.until(() => told.log.length === 5, 1000, 'the session is up again')
   assert.deepEqual(restartOf(told.session.view().received), { restarting: false, notification: true })
 })
 
-test('a session that is opened when the restart time is over is no restart', async () => {
+test('BgpSpeaker does not set the R bit on a session opened after the restart time has passed', async () => {
   const graceful = { gracefulRestart: { restartSeconds: 120 } }
   const world = new SpeakerWorld()
   const node = new NodeUnderTest(world, NODE, { restarting: true })
@@ -263,7 +269,7 @@ test('a session that is opened when the restart time is over is no restart', asy
   node.speaker.configure([setupOf('tor0', ADDRESSES[0], graceful)])
   await world.clock.advance(1000)
   node.speaker.configure(['tor0', 'tor1'].map((name, at) => setupOf(name, ADDRESSES[at] ?? '', graceful)))
-  await world.until(() => node.isUp('tor0') && node.isUp('tor1'), 1000, 'both are up')
+  await world.until(() => node.isUp('tor0') && node.isUp('tor1'), 1000, 'both sessions are up')
   const said = routers.map((router) => restartOf(router.of(NODE).session.view().received)?.restarting)
   assert.deepEqual(said, [true, false])
 })
@@ -273,7 +279,7 @@ function restartOf(open: Open | null): { restarting: boolean; notification: bool
   return found === undefined ? null : { restarting: found.restarting, notification: found.notification }
 }
 
-test('a peer that reads nothing does not hold up the others, and costs bounded memory', async () => {
+test('a BGP peer that stops reading does not delay other peers, and its send buffer stays bounded', async () => {
   const { world, node, told } = await three()
   const [slow] = told
   assert.ok(slow)
@@ -282,7 +288,7 @@ test('a peer that reads nothing does not hold up the others, and costs bounded m
   let most = 0
   const started = world.clock.monotonicMs()
   for (let round = 1; round <= 9; round++) {
-    // Attributes of their own, so that each takes a message of its own.
+    // Each route has distinct attributes, so that each needs a separate UPDATE.
     for (let n = 0; n < 1000; n++) {
       node.speaker.set(`many/${n}`, routesTo(NAMES, hostPrefix(n), { largeCommunities: [`64500:${round}:${n}`] }))
     }
@@ -290,17 +296,20 @@ test('a peer that reads nothing does not hold up the others, and costs bounded m
       told
         .slice(1)
         .every(({ routes }) => routes.get(hostPrefix(999))?.attributes.largeCommunities?.[0] === `64500:${round}:999`)
-    await world.until(isThere, 1000, `round ${round} reaches those who read`)
+    await world.until(isThere, 1000, `round ${round} reaches the peers that read`)
     const { session, routes } = node.view('tor0')
     most = Math.max(most, session.waitingBytes)
-    assert.ok(routes.pending <= 1001, `${routes.pending} prefixes to look at`)
+    assert.ok(routes.pending <= 1001, `${routes.pending} pending prefixes`)
   }
   assert.ok(most > 32_768 && most < 140_000, `${most} bytes`)
-  assert.ok(world.clock.monotonicMs() - started < 60_000, 'it is not yet given up')
+  assert.ok(
+    world.clock.monotonicMs() - started < 60_000,
+    "the test must finish before the slow peer's session times out",
+  )
   world.network.resume(ADDRESSES[0])
   slow.process.continue()
   const isLatest = () => slow.routes.get(hostPrefix(999))?.attributes.largeCommunities?.[0] === '64500:9:999'
-  await world.until(isLatest, 30_000, 'it catches up')
+  await world.until(isLatest, 30_000, 'the slow peer catches up')
   await node.speaker.settled()
   assert.deepEqual([slow.log, slow.routes.size], [['up'], 1001])
 })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Peers that dial us: who is let in, to which session, and what changes with the configuration. In simulated time. */
+/**
+ * Tests incoming BGP connections in simulated time: which are accepted, which session gets them, and how the listeners
+ * follow the configuration.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { PeerSetup } from '../../src/bgp/peer-setup.ts'
@@ -10,7 +13,7 @@ const OTHER = '10.0.0.2'
 const A = '203.0.113.1/32'
 const LISTEN = { address: '0.0.0.0', port: PORT }
 
-/** Two nodes that are peers; the second one is in another AS and dials. */
+/** Creates two nodes to be peered. The second is in a different AS and initiates the connection. */
 function two() {
   const world = new SpeakerWorld()
   const near = new NodeUnderTest(world, NODE)
@@ -25,7 +28,7 @@ function dialledOf(setup: PeerSetup, fields: object): PeerSetup {
   return dial === null ? setup : { ...setup, reach: { dial: { ...dial, ...fields }, withheld: null } }
 }
 
-test('a passive peer never dials, is dialled, and is told everything', async () => {
+test('BgpSpeaker never dials a passive peer, accepts its connection and advertises all routes', async () => {
   const { world, near, far, theirs } = two()
   near.speaker.set('a', routesTo(['far'], A))
   near.speaker.configure([setupOf('far', OTHER, { passive: true })])
@@ -33,7 +36,11 @@ test('a passive peer never dials, is dialled, and is told everything', async () 
   await world.clock.advance(60_000)
   assert.deepEqual([near.sockets.dials.length, near.view('far').session.state], [0, 'Active'])
   far.speaker.configure([theirs()])
-  await world.until(() => near.isUp('far') && far.view('near').received.announced === 1, 1000, 'it is told')
+  await world.until(
+    () => near.isUp('far') && far.view('near').received.announced === 1,
+    1000,
+    'the peer has received the route',
+  )
   const { session } = near.view('far')
   assert.deepEqual(
     [session.isAccepted, session.local, session.remote?.address],
@@ -42,7 +49,7 @@ test('a passive peer never dials, is dialled, and is told everything', async () 
   assert.deepEqual(near.sockets.dials, [])
 })
 
-test('without a listener nobody gets in, and who is no peer is turned away', async () => {
+test('BgpSpeaker accepts no connections without a listener, and none from unconfigured addresses', async () => {
   const { world, near, far, theirs } = two()
   near.speaker.configure([setupOf('far', OTHER, { passive: true })])
   far.speaker.configure([theirs()])
@@ -53,10 +60,10 @@ test('without a listener nobody gets in, and who is no peer is turned away', asy
   await world.clock.advance(60_000)
   assert.deepEqual([far.view('near').session.counters.ups, near.events], [0, []])
   near.speaker.configure([setupOf('far', OTHER, { passive: true })])
-  await world.until(() => near.isUp('far'), 45_000, 'it is let in')
+  await world.until(() => near.isUp('far'), 45_000, 'the connection is accepted')
 })
 
-test('both dial and both listen: one session, and each has the routes of the other', async () => {
+test('two BGP speakers that both dial and listen keep one session and exchange routes', async () => {
   const { world, near, far, theirs } = two()
   await Promise.all([near.speaker.listen(LISTEN), far.speaker.listen(LISTEN)])
   near.speaker.set('a', routesTo(['far'], A))
@@ -64,12 +71,12 @@ test('both dial and both listen: one session, and each has the routes of the oth
   near.speaker.configure([setupOf('far', OTHER)])
   far.speaker.configure([theirs()])
   const isTold = () => far.view('near').received.announced === 1 && near.view('far').received.announced === 1
-  await world.until(isTold, 60_000, 'both are told')
+  await world.until(isTold, 60_000, 'both sides have received the route')
   await world.clock.advance(600_000)
   assert.deepEqual([near.story('far').at(-1), far.story('near').at(-1)], ['up', 'up'])
 })
 
-test('a password that is not the same keeps the peer out until it is', async () => {
+test('the BGP listener rejects a peer until the TCP MD5 passwords match', async () => {
   const { world, near, far, theirs } = two()
   await near.speaker.listen(LISTEN)
   const ours = (fields: object) => dialledOf(setupOf('far', OTHER, { passive: true }), fields)
@@ -80,10 +87,10 @@ test('a password that is not the same keeps the peer out until it is', async () 
   assert.equal(near.isUp('far'), false)
   assert.match(far.story('near')[0] ?? '', /^failed: .*no answer/)
   near.speaker.configure([ours({ md5: 'other', minTtl: 255 })])
-  await world.until(() => near.isUp('far'), 60_000, 'it is let in')
+  await world.until(() => near.isUp('far'), 60_000, 'the connection is accepted')
 })
 
-test('the list of who may dial changes when it is another one, and a withheld peer is not on it', async () => {
+test("the BGP listener's peer allowlist is updated only when it changes, and omits blocked peers", async () => {
   const { near } = two()
   const setups = [setupOf('far', OTHER), setupOf('more', '10.0.0.3')]
   near.speaker.configure(setups)
@@ -95,7 +102,7 @@ test('the list of who may dial changes when it is another one, and a withheld pe
   assert.deepEqual([[...near.sockets.peers.keys()], near.sockets.listsSaid], [['10.0.0.3'], 1])
 })
 
-test('a link-local peer is named with its interface', async () => {
+test('the BGP listener identifies a link-local peer by address and interface', async () => {
   const world = new SpeakerWorld()
   const near = new NodeUnderTest(world, 'fe80::1')
   await near.speaker.listen({ address: '::', port: PORT })
@@ -109,7 +116,7 @@ test('a link-local peer is named with its interface', async () => {
   assert.deepEqual([...near.sockets.peersOf('eth1')], ['fe80::3%eth1'])
 })
 
-test('a VRF with peers has a listener of its own, for as long as it has some', async () => {
+test('BgpSpeaker keeps a separate listener for a VRF while the VRF has peers', async () => {
   const { world, near } = two()
   await near.speaker.listen(LISTEN)
   await world.clock.advance(1)
@@ -123,7 +130,7 @@ test('a VRF with peers has a listener of its own, for as long as it has some', a
   assert.deepEqual(near.sockets.devices, [''])
 })
 
-test('a device that is not there is told once, tried again, and listened on when it is', async () => {
+test('BgpSpeaker reports a missing VRF device once, retries, and listens when it appears', async () => {
   const { world, near } = two()
   near.sockets.missing.add('red')
   await near.speaker.listen(LISTEN)
@@ -138,7 +145,7 @@ test('a device that is not there is told once, tried again, and listened on when
   assert.deepEqual(near.sockets.devices, ['', 'red'])
 })
 
-test('of two devices that are not there each is told once', async () => {
+test('BgpSpeaker reports each of two missing VRF devices once', async () => {
   const { world, near } = two()
   for (const device of ['blue', 'red']) near.sockets.missing.add(device)
   await near.speaker.listen(LISTEN)
@@ -152,14 +159,14 @@ test('of two devices that are not there each is told once', async () => {
   )
 })
 
-test('a password that no TCP key can be made of keeps its own peer out, and nobody else', async () => {
+test('a TCP MD5 password longer than 80 bytes blocks only its own peer on the BGP listener', async () => {
   const { world, near, far, theirs } = two()
   await near.speaker.listen(LISTEN)
   const other = setupOf('other', '10.0.0.9', { passive: true })
   near.speaker.configure([dialledOf(other, { md5: 'ü'.repeat(41) }), setupOf('far', OTHER, { passive: true })])
   assert.deepEqual([...near.sockets.peersOf()], [OTHER])
   far.speaker.configure([theirs()])
-  await world.until(() => near.isUp('far'), 1000, 'it is let in')
+  await world.until(() => near.isUp('far'), 1000, 'the connection is accepted')
   near.speaker.configure([dialledOf(other, { md5: 'ü'.repeat(40) }), setupOf('far', OTHER, { passive: true })])
   assert.deepEqual([...near.sockets.peersOf()], ['10.0.0.9', OTHER])
   assert.deepEqual(
@@ -168,7 +175,7 @@ test('a password that no TCP key can be made of keeps its own peer out, and nobo
   )
 })
 
-test('a port that is taken rejects with a Fault, and can be had later', async () => {
+test('BgpSpeaker.listen rejects with an OperationalError if binding fails, and can be retried', async () => {
   const { near } = two()
   near.sockets.missing.add('')
   await assert.rejects(near.speaker.listen(LISTEN), { kind: { code: 'noAddress' } })
@@ -181,7 +188,7 @@ for (const [signed, open] of [
   ['a', 'b'],
   ['b', 'a'],
 ] as const) {
-  test(`two sessions with one address, ${signed} with a password: nobody gets either without it`, async () => {
+  test(`two BGP peers share an address and only ${signed} has a password: the listener requires it for both`, async () => {
     const { world, near, far, theirs } = two()
     await near.speaker.listen(LISTEN)
     const secret = dialledOf(setupOf(signed, OTHER, { passive: true }), { md5: 'secret', minTtl: 254 })
@@ -191,25 +198,25 @@ for (const [signed, open] of [
     await world.clock.advance(60_000)
     assert.deepEqual([near.isUp('a'), near.isUp('b')], [false, false])
     far.speaker.configure([theirs({ md5: 'secret' })])
-    await world.until(() => near.isUp(signed), 45_000, 'the one with the password is up')
+    await world.until(() => near.isUp(signed), 45_000, 'the session with the password is up')
     far.speaker.configure([theirs({ md5: 'secret' }), { ...theirs({ md5: 'secret' }), name: 'again' }])
     await world.clock.advance(60_000)
-    assert.equal(near.isUp(open), false, 'what was signed for one is not for the other')
+    assert.equal(near.isUp(open), false, 'a signed connection must not be given to the peer without a password')
   })
 }
 
-test('two sessions with one address: who dials gets the one that waits, first by name', async () => {
+test('an incoming BGP connection goes to the first waiting session by name when two peers share an address', async () => {
   const { world, near, far, theirs } = two()
   await near.speaker.listen(LISTEN)
   near.speaker.configure([setupOf('b', OTHER, { passive: true }), setupOf('a', OTHER, { passive: true })])
   far.speaker.configure([theirs()])
-  await world.until(() => near.isUp('a'), 1000, 'the first is up')
+  await world.until(() => near.isUp('a'), 1000, 'the first session is up')
   far.speaker.configure([theirs(), { ...theirs(), name: 'again' }])
-  await world.until(() => near.isUp('b'), 1000, 'the second is up')
+  await world.until(() => near.isUp('b'), 1000, 'the second session is up')
   assert.ok(near.isUp('a'))
 })
 
-test('of peers at one address the first password counts and the nearest hop limit, wherever they stand', async () => {
+test('the BGP listener uses the first password and the highest minimum TTL of peers that share an address', async () => {
   const { near } = two()
   await near.speaker.listen(LISTEN)
   const at = (name: string, terms: object) => dialledOf(setupOf(name, OTHER, { passive: true }), terms)

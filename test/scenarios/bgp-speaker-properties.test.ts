@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Whatever happens to a speaker in whatever order: in the end every router has what it should have. Seeded. */
+/**
+ * Property test with fixed seeds: after any sequence of operations on a BGP speaker, every router ends up with the
+ * planned routes.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { PeerSetup } from '../../src/bgp/peer-setup.ts'
@@ -22,7 +25,7 @@ const SERVICES = 30
 const PREFIXES = 20
 const OPERATIONS = 1000
 
-/** A node, its routers, and all that was asked of it. */
+/** A node, its routers, and the routes that were planned for it. */
 class Scene {
   readonly world: SpeakerWorld
   readonly node: NodeUnderTest
@@ -48,7 +51,7 @@ class Scene {
     return Math.floor(this.world.random() * limit)
   }
 
-  /** One of many things that can happen. */
+  /** Runs one operation, chosen at random by weight. */
   act(): void {
     const { speaker } = this.node
     const at = this.below(NAMES.length)
@@ -77,20 +80,20 @@ class Scene {
     this.done.add(chosen[0])
   }
 
-  /** All is as it should be from now on. */
+  /** Restores the normal configuration and waits until all sessions have converged. */
   async end(): Promise<void> {
     const { speaker } = this.node
     speaker.drain(false)
     speaker.planned()
     speaker.configure(NAMES.map((name, at) => setupOf(name, `10.0.1.${at + 1}`)))
     const isUp = () => NAMES.every((name) => this.node.isUp(name))
-    await this.world.until(isUp, 300_000, 'all are up')
+    await this.world.until(isUp, 300_000, 'all sessions are up')
     await this.world.clock.advance(1000)
     await speaker.settled()
     await this.world.clock.advance(1000)
   }
 
-  /** What this peer has to be told, as text. */
+  /** Returns the routes that a peer must have received, formatted as sorted lines. */
   expected(peer: string): string[] {
     const all = new Map<string, Set<number>>()
     for (const { peer: to, route } of [...this.plan.values()].flat()) {
@@ -127,7 +130,7 @@ function textOf(routes: readonly (readonly [string, readonly number[]])[]): stri
 }
 
 for (const seed of [1, 2, 3]) {
-  test(`${OPERATIONS} things that happen: every router has the plan in the end (seed ${seed})`, async () => {
+  test(`every router has the planned routes after ${OPERATIONS} random BgpSpeaker operations (seed ${seed})`, async () => {
     const scene = new Scene(seed)
     await scene.begin()
     for (let count = 0; count < OPERATIONS; count++) {
@@ -140,7 +143,7 @@ for (const seed of [1, 2, 3]) {
       const { routes = new Map(), endsOfRib } = scene.told[at] ?? {}
       const told = [...routes].map(([prefix, { attributes }]) => [prefix, attributes.communities ?? []] as const)
       assert.deepEqual(textOf(told), scene.expected(name), name)
-      assert.deepEqual(endsOfRib, ['ipv4'], `${name}: End-of-RIB once in a session`)
+      assert.deepEqual(endsOfRib, ['ipv4'], `${name}: End-of-RIB must be sent exactly once per session`)
       assert.equal(scene.node.view(name).routes.sent, routes.size)
     }
   })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Speakers with several peers on one simulated network, and routers that remember what they were told. */
+/**
+ * Fixture for BgpSpeaker tests: nodes with several peers on a simulated network, and routers that record the routes
+ * they receive.
+ */
 import assert from 'node:assert/strict'
 import type { OwnAddresses } from '../../src/bgp/attributes.ts'
 import { encode } from '../../src/bgp/codec/codec.ts'
@@ -29,6 +32,7 @@ export const PORT = 179
 const OUR_ASN = 64_500
 const STEP_MS = 10
 
+/** Simulated clock, network and seeded random source shared by the nodes and routers of a BgpSpeaker test. */
 export class SpeakerWorld {
   readonly clock = new SimClock()
   readonly network: SimNetwork
@@ -41,16 +45,19 @@ export class SpeakerWorld {
     this.random = randomOf(seed)
   }
 
-  /** In steps: between any two of them a speaker has a turn of the real event loop for its UPDATEs. */
+  /**
+   * Advances simulated time until the condition holds, and fails after `limitMs`. It advances in steps so that the
+   * speaker can send UPDATEs on the real event loop in between.
+   */
   async until(condition: () => boolean, limitMs: number, what: string): Promise<void> {
     const untilMs = this.clock.monotonicMs() + limitMs
     while (!(await this.clock.runUntil(condition, STEP_MS))) {
-      assert.ok(this.clock.monotonicMs() < untilMs, `${what}, within ${limitMs / 1000} s`)
+      assert.ok(this.clock.monotonicMs() < untilMs, `timed out after ${limitMs / 1000} s waiting until ${what}`)
     }
   }
 }
 
-/** A node with a speaker, and what it told. */
+/** A simulated node that runs a BgpSpeaker and records its peer events and errors. */
 export class NodeUnderTest {
   readonly address: string
   readonly sockets: SimPeerSockets
@@ -79,7 +86,7 @@ export class NodeUnderTest {
 
   view(name: string): PeerView {
     const view = [...this.speaker.peers()].find((one) => one.name === name)
-    assert.ok(view, `there is a peer ${name}`)
+    assert.ok(view, `peer ${name} does not exist`)
     return view
   }
 
@@ -87,7 +94,7 @@ export class NodeUnderTest {
     return this.view(name).session.state === 'Established'
   }
 
-  /** `up`, `down: why` and so on, of one peer. */
+  /** Returns the session events of one peer as text, such as `up` or `down: <reason>`. */
   story(name: string): string[] {
     return this.events
       .filter(({ peer }) => peer === name)
@@ -109,19 +116,19 @@ export const NODE_CONFIG: Config = {
   hostname: null,
 }
 
-/** A peer at this address, dialled. */
+/** Builds the configuration of a BGP peer that the node dials at the given address. */
 export function setupOf(name: string, address: string, config: Partial<Config> = {}): PeerSetup {
   const dial = { to: { address, port: PORT } }
   return { name, config: { ...NODE_CONFIG, ...config }, reach: { dial, withheld: null } }
 }
 
-/** A peer that cannot be dialled now. */
+/** Returns a copy of a BGP peer configuration in which dialing is blocked because BFD is not up. */
 export function withheldOf(setup: PeerSetup): PeerSetup {
   const withheld = { reason: 'waitsForBfd', message: 'BFD is not up' } as const
   return { ...setup, reach: { dial: null, withheld } }
 }
 
-/** A router: one passive session for each node, and a table of what each told. */
+/** A simulated BGP router with one passive session per node, each with its table of received routes. */
 export class Router {
   readonly address: string
   readonly sessions = new Map<string, RouterSession>()
@@ -130,7 +137,7 @@ export class Router {
     this.address = address
   }
 
-  /** Lets these nodes dial it. */
+  /** Creates a router that listens at `address` and accepts BGP connections from the given nodes. */
   static async at(
     world: SpeakerWorld,
     address: string,
@@ -151,21 +158,22 @@ export class Router {
 
   of(node: string): RouterSession {
     const session = this.sessions.get(node)
-    assert.ok(session, `${this.address} has a session for ${node}`)
+    assert.ok(session, `router ${this.address} has no session for ${node}`)
     return session
   }
 }
 
+/** The router's side of one BGP session. Records the received UPDATEs and the resulting routes. */
 export class RouterSession {
   readonly session: BgpSession
   readonly process: PausingClock
-  /** Every UPDATE of this connection. */
+  /** All UPDATEs received on the current connection. */
   updates: Update[] = []
   readonly log: string[] = []
-  /** What the node has told by now, by prefix. */
+  /** The routes that the node currently advertises, by prefix. */
   readonly routes = new Map<string, Readonly<{ attributes: Attributes; nextHops: readonly string[] }>>()
   #dialect: Dialect = INITIAL_DIALECT
-  #send: Send = () => assert.fail('it was never up')
+  #send: Send = () => assert.fail('cannot send: the session was never established')
 
   constructor(world: SpeakerWorld, config: Partial<Config>) {
     this.process = new PausingClock(world.clock)
@@ -174,7 +182,7 @@ export class RouterSession {
       restarting: false,
       clock: this.process,
       random: world.random,
-      connect: () => assert.fail('routers do not dial here'),
+      connect: () => assert.fail('simulated routers must not dial'),
       onEstablished: ({ dialect }, send) => {
         this.log.push('up')
         this.#dialect = dialect
@@ -202,7 +210,7 @@ export class RouterSession {
     return this.updates.flatMap(({ endOfRib }) => (endOfRib === null ? [] : [endOfRib]))
   }
 
-  /** All messages received so far, but KEEPALIVEs. */
+  /** Number of BGP messages received so far, excluding KEEPALIVEs. */
   get heard(): number {
     const { open, update, notification, routeRefresh } = this.session.view().counters.received
     return open + update + notification + routeRefresh
@@ -220,14 +228,14 @@ export class RouterSession {
 
 const PLAIN: Path = { localPref: null, communities: [], largeCommunities: [], med: null, prepend: [] }
 
-/** One prefix to each of these peers. */
+/** Builds routes that advertise one prefix to each of the given BGP peers. */
 export function routesTo(peers: readonly string[], prefix: string, path: Partial<Path> = {}): PeerRoute[] {
   const cidr = parseCidr(prefix)
-  assert.ok(cidr, `${prefix} is a prefix`)
+  assert.ok(cidr, `${prefix} is not a valid prefix`)
   return peers.map((peer) => ({ peer, route: { prefix: cidr, ...PLAIN, ...path } }))
 }
 
-/** The n-th of many host prefixes. */
+/** Returns the n-th /32 prefix in 203.0.0.0/8, for tests that need many distinct routes. */
 export function hostPrefix(n: number): string {
   return `203.${(n >> 16) & 255}.${(n >> 8) & 255}.${n & 255}/32`
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A speaker and its routers: what is announced, packed, changed, drained and withdrawn. In simulated time. */
+/**
+ * Tests the routes that a BGP speaker sends to its routers in simulated time: advertisement, packing, changes, graceful
+ * shutdown and withdrawal.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Message } from '../../src/bgp/codec/message.ts'
@@ -14,7 +17,7 @@ const B = '203.0.113.2/32'
 const GRACEFUL_SHUTDOWN = 0xffff_0000
 const REFRESH: Message = { type: 'routeRefresh', afi: 1, safi: 1, family: 'ipv4', subtype: 0 }
 
-/** A node and one router that is up. */
+/** Starts a node and one router, and waits until their session is established. */
 async function pair(config: Parameters<typeof Router.at>[3] = {}) {
   const world = new SpeakerWorld()
   const node = new NodeUnderTest(world, NODE)
@@ -26,13 +29,13 @@ async function pair(config: Parameters<typeof Router.at>[3] = {}) {
   return { world, node, told: router.of(NODE) }
 }
 
-test('2,000 Services reach a new peer in few UPDATEs, then End-of-RIB, which waits for the plan', async () => {
+test('BgpSpeaker packs 2,000 routes into at most 3 UPDATEs and sends End-of-RIB only after planning is complete', async () => {
   const world = new SpeakerWorld()
   const node = new NodeUnderTest(world, NODE)
   const told = (await Router.at(world, ROUTER, [NODE])).of(NODE)
   for (let n = 0; n < 2000; n++) node.speaker.set(`default/${n}`, routesTo(['tor'], hostPrefix(n)))
   node.speaker.configure([setupOf('tor', ROUTER)])
-  await world.until(() => told.routes.size === 2000, 10_000, 'all is told')
+  await world.until(() => told.routes.size === 2000, 10_000, 'all routes are received')
   await world.clock.advance(1000)
   assert.deepEqual(told.endsOfRib, [])
   assert.ok(told.updates.length <= 3, `${told.updates.length} UPDATEs`)
@@ -43,19 +46,19 @@ test('2,000 Services reach a new peer in few UPDATEs, then End-of-RIB, which wai
   assert.deepEqual(node.story('tor'), ['up'])
 })
 
-test('all that is set in one turn goes out together in the next one, without waiting', async () => {
+test('BgpSpeaker batches routes set in one event-loop tick into one UPDATE without a delay', async () => {
   const { world, node, told } = await pair()
   const at = world.clock.monotonicMs()
   for (let n = 0; n < 500; n++) node.speaker.set(`default/${n}`, routesTo(['tor'], hostPrefix(n)))
   assert.equal(node.view('tor').session.counters.sent.update, 0)
-  await node.speaker.settled() // a turn of the loop, or some on a slow machine; none of simulated time
+  await node.speaker.settled() // This takes one or more event-loop ticks, but no simulated time.
   assert.equal(node.view('tor').session.counters.sent.update, 1)
   assert.equal(world.clock.monotonicMs(), at)
   await world.clock.advance(50)
   assert.deepEqual([told.routes.size, told.updates.length], [500, 1])
 })
 
-test('a change is told in place, what is the same is not told, and what is gone is withdrawn', async () => {
+test('BgpSpeaker replaces a changed route implicitly, skips unchanged routes and withdraws removed ones', async () => {
   const { world, node, told } = await pair()
   node.speaker.set('a', routesTo(['tor'], A, { communities: [1] }))
   node.speaker.set('b', routesTo(['tor'], B, { communities: [1] }))
@@ -65,7 +68,7 @@ test('a change is told in place, what is the same is not told, and what is gone 
   await world.clock.advance(50)
   assert.deepEqual(told.routes.get(A)?.attributes.communities, [2])
   assert.deepEqual([told.updates.length, told.updates[1]?.unreach], [2, []])
-  // Another object with the same words, the same words by way of others, and a route to nobody who is up.
+  // None of these needs an UPDATE: an equal route, a route removed and re-added, and a route for an unknown peer.
   node.speaker.set('a', routesTo(['tor'], A, { communities: [2] }))
   node.speaker.set('b', [])
   node.speaker.set('b', routesTo(['tor', 'nobody'], B, { communities: [1] }))
@@ -76,7 +79,7 @@ test('a change is told in place, what is the same is not told, and what is gone 
   assert.deepEqual([told.prefixes, told.updates.length], [[B], 3])
 })
 
-test('a refresh is answered with everything (RFC 2918), and routes of the peer are counted only', async () => {
+test('BgpSpeaker resends all routes on ROUTE-REFRESH (RFC 2918) and only counts routes that it receives', async () => {
   const { world, node, told } = await pair()
   node.speaker.set('a', routesTo(['tor'], A))
   await world.clock.advance(50)
@@ -93,7 +96,7 @@ test('a refresh is answered with everything (RFC 2918), and routes of the peer a
   assert.deepEqual(node.view('tor').received, { announced: 1, withdrawn: 0 })
 })
 
-test('draining asks external peers with a community, and internal ones with preference 0 as well (RFC 8326); undone it is as before', async () => {
+test('draining adds the GRACEFUL_SHUTDOWN community, sets LOCAL_PREF 0 for iBGP (RFC 8326), and is reversible', async () => {
   for (const [asn, localPref, drained] of [
     [64_600, undefined, undefined],
     [64_500, 100, 0],
@@ -119,18 +122,18 @@ test('draining asks external peers with a community, and internal ones with pref
   }
 })
 
-test('a session that comes up while the node drains hears so from the beginning', async () => {
+test('a BGP session established during a drain carries GRACEFUL_SHUTDOWN from its first UPDATE', async () => {
   const { world, node, told } = await pair()
   node.speaker.set('a', routesTo(['tor'], A))
   node.speaker.drain(true)
   await world.clock.advance(50)
   node.speaker.peerDown('tor', 'BFD')
-  await world.until(() => told.log.length === 3 && told.routes.size === 1, 10_000, 'it is back')
+  await world.until(() => told.log.length === 3 && told.routes.size === 1, 10_000, 'the session is re-established')
   assert.deepEqual(told.routes.get(A)?.attributes.communities, [GRACEFUL_SHUTDOWN])
   assert.equal(told.updates.length, 1)
 })
 
-test('well-known communities go out as they were asked for, and nothing is added (RFC 1997, RFC 8642)', async () => {
+test('BgpSpeaker sends well-known communities unchanged and adds none (RFC 1997, RFC 8642)', async () => {
   const { world, node, told } = await pair()
   const wellKnown = [0xffff_029a, 0xffff_ff01, 0xffff_ff02, 0xffff_ff03]
   node.speaker.set('a', routesTo(['tor'], A, { communities: wellKnown, largeCommunities: ['64500:1:2'] }))
@@ -139,7 +142,7 @@ test('well-known communities go out as they were asked for, and nothing is added
   assert.deepEqual([communities, largeCommunities], [wellKnown, ['64500:1:2']])
 })
 
-test('what a route reflector has reflected is taken, its own attributes included, and counted (RFC 4456)', async () => {
+test('BgpSpeaker accepts and counts reflected routes with ORIGINATOR_ID and CLUSTER_LIST (RFC 4456)', async () => {
   const { world, node, told } = await pair({ localAsn: 64_500, remoteAs: 64_500 })
   node.speaker.set('a', routesTo(['tor'], A))
   await world.clock.advance(50)
@@ -152,7 +155,7 @@ test('what a route reflector has reflected is taken, its own attributes included
   assert.deepEqual(node.story('tor'), ['up'])
 })
 
-test('next hops follow our addresses, and a look that finds the same ones says nothing', async () => {
+test("BgpSpeaker updates next hops when the node's addresses change, and sends nothing if they are unchanged", async () => {
   const { world, node, told } = await pair()
   node.speaker.set('a', routesTo(['tor'], A))
   await world.clock.advance(50)
@@ -173,7 +176,7 @@ test('next hops follow our addresses, and a look that finds the same ones says n
   )
 })
 
-test('three nodes and two routers: each router has all that was meant for it, from every node', async () => {
+test('with three nodes and two routers, each router receives its planned routes from every node', async () => {
   const world = new SpeakerWorld()
   const addresses = ['10.0.0.1', '10.0.0.2', '10.0.0.3']
   const routers = [await Router.at(world, '10.0.1.1', addresses), await Router.at(world, '10.0.1.2', addresses)]
@@ -187,14 +190,14 @@ test('three nodes and two routers: each router has all that was meant for it, fr
   }
   const has = (router: Router | undefined, expected: readonly string[]): boolean =>
     addresses.every((node) => router?.of(node).prefixes.join() === expected.join())
-  await world.until(() => has(routers[0], [A]) && has(routers[1], [A, B]), 10_000, 'all is told')
+  await world.until(() => has(routers[0], [A]) && has(routers[1], [A, B]), 10_000, 'all routes are received')
   await Promise.all(nodes.map(({ speaker }) => speaker.settled()))
   const hops = addresses.map((node) => routers[1]?.of(node).routes.get(B)?.nextHops)
   assert.deepEqual(hops, [['10.0.0.1'], ['10.0.0.2'], ['10.0.0.3']])
   for (const router of routers) for (const node of addresses) assert.deepEqual(router.of(node).endsOfRib, ['ipv4'])
 })
 
-test('closed: peers read why and lose the routes, and nothing is left within two seconds', async () => {
+test('BgpSpeaker.close sends the shutdown communication and leaves no timers or dials after 2 s', async () => {
   const { world, node, told } = await pair()
   const closing = node.speaker.close(() => ({ kind: 'drain', text: 'node1 is being replaced' }))
   await world.clock.advance(2000)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** BGP speakers of ours on a simulated network, and a peer that says what a test wants. */
+/** Fixture for BgpSession tests: sessions on a simulated network, and a scripted peer that sends arbitrary messages. */
 import assert from 'node:assert/strict'
 import { decode, encode } from '../../src/bgp/codec/codec.ts'
 import { Framer } from '../../src/bgp/codec/framer.ts'
@@ -38,7 +38,7 @@ export const NEAR_CONFIG: Config = {
 }
 export const FAR_CONFIG: Config = { ...NEAR_CONFIG, localAsn: 64_501, remoteAs: 64_500, routerId: 0x0a_00_00_02 }
 
-/** A clock, a network, and chances that are the same in each run of a seed. */
+/** Simulated clock, network and random source for BgpSession tests. Runs with the same seed are identical. */
 export class World {
   readonly clock = new SimClock()
   readonly network: SimNetwork
@@ -54,7 +54,10 @@ export class World {
   }
 
   async until(condition: () => boolean, limitMs: number, what: string): Promise<void> {
-    assert.ok(await this.clock.runUntil(condition, limitMs), `${what}, within ${limitMs / 1000} s`)
+    assert.ok(
+      await this.clock.runUntil(condition, limitMs),
+      `timed out after ${limitMs / 1000} s waiting until ${what}`,
+    )
   }
 }
 
@@ -63,21 +66,21 @@ export type SpeakerOptions = Readonly<{
   peer: string
   config: Config
   restarting?: boolean
-  /** Lets the peer dial it. */
+  /** Whether the host listens for a connection from the peer. */
   listens?: boolean
 }>
 
-/** One of our sessions on a host of its own, and what it has told. */
+/** A BgpSession on its own simulated host, with a record of its events, UPDATEs and dial attempts. */
 export class Speaker {
   readonly session: BgpSession
   readonly process: PausingClock
   readonly log: string[] = []
   readonly updates: Update[] = []
-  /** When it dialled, in seconds. */
+  /** Times of the dial attempts, in simulated seconds. */
   readonly dials: number[] = []
   negotiated: Negotiated | null = null
   local: SocketAddress | null = null
-  send: Send = () => assert.fail('it was never up')
+  send: Send = () => assert.fail('cannot send: the session was never established')
 
   constructor(world: World, host: Network, { address, peer, config, restarting = false }: SpeakerOptions) {
     this.process = new PausingClock(world.clock)
@@ -104,7 +107,7 @@ export class Speaker {
     })
   }
 
-  /** Not yet started. */
+  /** Creates a simulated host with a BgpSession that is not started yet. */
   static async on(world: World, options: SpeakerOptions): Promise<Speaker> {
     const host = world.network.host(options.address)
     const speaker = new Speaker(world, host, options)
@@ -124,7 +127,7 @@ export class Speaker {
   }
 }
 
-/** Both dial where `far` listens as well; both are started. */
+/** Creates and starts two peered BGP sessions. By default `near` dials, and `far` is passive and listens. */
 export async function pair(
   world: World,
   near: Partial<SpeakerOptions> = {},
@@ -143,7 +146,7 @@ export function passive(config: Config): Config {
   return { ...config, passive: true }
 }
 
-/** What the far side says in its OPEN. */
+/** The OPEN message that the scripted BGP peer sends by default. */
 export const THEIR_OPEN: Open = {
   type: 'open',
   asn: 64_501,
@@ -157,7 +160,10 @@ export const THEIR_OPEN: Open = {
 
 export const bytesOf = (message: Message): Uint8Array => encode(message, INITIAL_DIALECT)
 
-/** A connection with one who does what he is told; what he hears is decoded, and called by its name. */
+/**
+ * The remote end of one BGP connection, controlled by the test. It sends arbitrary messages and decodes those that it
+ * receives.
+ */
 export class Scripted {
   readonly heard: Message[] = []
   readonly #stream: ByteStream
@@ -186,7 +192,7 @@ export class Scripted {
     return this.heard.map((one) => (one.type === 'notification' ? `${one.type} ${one.code}/${one.subcode}` : one.type))
   }
 
-  /** The last word, as `code/subcode`; undefined: another one, or none. */
+  /** The last received message as `code/subcode` if it is a NOTIFICATION, otherwise undefined. */
   get notification(): string | undefined {
     const last = this.heard.at(-1)
     return last?.type === 'notification' ? `${last.code}/${last.subcode}` : undefined
@@ -200,7 +206,7 @@ export class Scripted {
     this.raw(Buffer.concat(messages.map(bytesOf)))
   }
 
-  /** OPEN, and the KEEPALIVE that makes it Established. */
+  /** Sends an OPEN and the KEEPALIVE that moves the session to Established. */
   agree(open: Open = THEIR_OPEN): void {
     this.say(open, { type: 'keepalive' })
   }
@@ -222,7 +228,7 @@ export class Scripted {
   }
 }
 
-/** A started session, and a host that hands each of its connections to `behave`. */
+/** Starts a BGP session against a host that passes each incoming connection to the given script. */
 export async function scripted(
   world: World,
   behave: (peer: Scripted, nth: number) => void,

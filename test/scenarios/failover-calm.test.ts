@@ -15,7 +15,7 @@ function byHash(cluster: SpeakerCluster, candidates = cluster.nodes.map(({ name 
   return cluster.ips.map((ip) => rankingOf({ candidates, ads: [], ip })[0])
 }
 
-/** Each takes the node away, and returns what brings it back. */
+/** Each function takes the node down and returns a function that brings it back. */
 const ABSENCES: Record<string, (cluster: SpeakerCluster, node: SpeakerNode) => Promise<() => unknown>> = {
   async crashes(cluster, node) {
     cluster.crash(node)
@@ -36,15 +36,15 @@ const ABSENCES: Record<string, (cluster: SpeakerCluster, node: SpeakerNode) => P
 }
 
 for (const [what, takeAway] of Object.entries(ABSENCES)) {
-  test(`manual: a node that ${what} takes nothing back until it is settled`, async () => {
+  test(`with manual failback, a node that ${what} reclaims no addresses until failback is requested`, async () => {
     const cluster = await SpeakerCluster.of({ nodes: 3, services: 12 }, MANUAL)
-    assert.deepEqual(ownersIn(cluster), byHash(cluster), 'a new cluster chooses as MetalLB does')
+    assert.deepEqual(ownersIn(cluster), byHash(cluster), 'a new cluster must elect the same owners as MetalLB')
     const bringBack = await takeAway(cluster, cluster.node(0))
     await cluster.advance(4_000)
     const held = [1, 2].map((number) => cluster.ownedBy(cluster.node(number)))
     const holdsAll = () => [1, 2].every((at) => cluster.ownedBy(cluster.node(at)).length === held[at - 1]?.length)
     await bringBack()
-    assert.equal(await cluster.until(() => !holdsAll(), 6_000), false, 'the others never give an address up')
+    assert.equal(await cluster.until(() => !holdsAll(), 6_000), false, 'the other nodes must keep their addresses')
     assert.deepEqual(ownersIn(cluster), byHash(cluster, ['node1', 'node2']))
     assert.equal(cluster.node(1).speaker.view.members().size, 3)
     const record = cluster.record(cluster.ips, 1)
@@ -54,7 +54,7 @@ for (const [what, takeAway] of Object.entries(ABSENCES)) {
   })
 }
 
-test('a duration: the node says that it waits, and takes its addresses after that time', async () => {
+test('with a failback delay, a restarted node reports the pending failback and reclaims its addresses after the delay', async () => {
   const settings = { calm: { failback: 20_000 } }
   const cluster = await SpeakerCluster.of({ nodes: 2, services: 12 }, settings)
   await cluster.terminate(cluster.node(0))
@@ -68,7 +68,7 @@ test('a duration: the node says that it waits, and takes its addresses after tha
   assert.deepEqual([ownersIn(cluster), told], [byHash(cluster), [['nodeWaits'], []]])
 })
 
-test('in a rolling update no return moves an address, and a node that waits answers where no other can', async () => {
+test('with manual failback, a rejoining node moves no address, but takes over when no other node can', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 4, services: 20 }, MANUAL)
   for (const [number, node] of cluster.nodes.entries()) {
     await cluster.terminate(node)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The link that carries a node's memberlist loses its carrier and gets it back, in simulated time. */
+/**
+ * Tests Layer 2 failover in simulated time when the link that carries a node's memberlist traffic loses and regains its
+ * carrier.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BROADCAST_MAC, encode } from '../../src/l2/arp.ts'
@@ -17,7 +20,7 @@ import {
 
 const THREE_NODES = { nodes: 3, services: 12 }
 const CLIENT_LINK = { name: 'eth1', addresses: [{ address: '10.20.255.1', prefixBits: 16 }] }
-/** eth0 carries the memberlist, and eth1 is in the network of the pool. */
+/** eth0 carries the memberlist traffic, and eth1 is in the pool's subnet. */
 const TWO_NICS = ['eth0', CLIENT_LINK]
 const UNPLUGGED = { name: 'eth0', carrier: false }
 
@@ -31,7 +34,7 @@ function replug(cluster: SpeakerCluster, node: SpeakerNode, links: readonly Link
   cluster.plug(node, links)
 }
 
-/** The addresses that the node announces on Layer 2, whether it has a carrier or not. */
+/** Returns the addresses that the node announces on Layer 2, whether it has a carrier or not. */
 function listClaims(node: SpeakerNode): string[] {
   return [...node.speaker.view.decisions('layer2')].flatMap(([, { ips }]) => ips)
 }
@@ -40,7 +43,10 @@ function countEvents({ log }: SpeakerNode, event: string): number {
   return log.filter((line) => line.event === event).length
 }
 
-/** Planning takes real time, which a few simulated timers do not provide on a busy machine. */
+/**
+ * Advances simulated time in steps and waits for planning in between. Planning takes real time, which a few simulated
+ * timers do not provide on a busy machine.
+ */
 async function advanceAndPlan(cluster: SpeakerCluster, byMs: number): Promise<void> {
   for (let elapsedMs = 0; elapsedMs < byMs; elapsedMs += 10) {
     await Promise.all(cluster.nodes.map(({ speaker }) => speaker.settled()))
@@ -63,7 +69,7 @@ const OUTAGES = [
   { title: 'and loses its address for 10 s', outageMs: 10_000, down: { ...UNPLUGGED, addresses: [] } },
 ]
 for (const { title, outageMs, down } of OUTAGES) {
-  test(`a node that has no carrier ${title} keeps its peers, and takes back only its own addresses`, async () => {
+  test(`a node that has no carrier ${title} keeps its peers alive and reclaims only its previous addresses`, async () => {
     const cluster = await SpeakerCluster.of(THREE_NODES)
     const node = cluster.node(0)
     const own = cluster.ownedBy(node)
@@ -82,7 +88,7 @@ for (const { title, outageMs, down } of OUTAGES) {
   })
 }
 
-test('a node whose kernel reports the lost carrier late revokes the deaths of its peers', async () => {
+test('a node whose kernel reports the carrier loss late revives the peers that it declared dead', async () => {
   const cluster = await SpeakerCluster.of(THREE_NODES)
   const node = cluster.node(0)
   const own = cluster.ownedBy(node)
@@ -187,7 +193,7 @@ test('a node that rejoins notices within 1.5 s that a peer died during its outag
   assert.deepEqual(cluster.notOwnedOnce(), [])
 })
 
-test('with --l2-failback, a node waits after a link outage', async () => {
+test('with --l2-failback=manual, a node does not reclaim addresses after a link outage', async () => {
   const cluster = await SpeakerCluster.of(THREE_NODES, { calm: { failback: 'manual' } })
   const node = cluster.ownerOf(cluster.ips[0] ?? '')
   unplug(cluster, node)
@@ -197,7 +203,7 @@ test('with --l2-failback, a node waits after a link outage', async () => {
   assert.deepEqual(cluster.notOwnedOnce(), [])
 })
 
-test('no address moves when the switch of the memberlist restarts and the clients use another NIC', async () => {
+test('no address moves when the switch that carries memberlist traffic restarts and clients use another NIC', async () => {
   const cluster = await SpeakerCluster.of(THREE_NODES, { links: TWO_NICS })
   const record = cluster.record(cluster.ips, 50)
   for (const node of cluster.nodes) unplug(cluster, node, [UNPLUGGED, CLIENT_LINK])
@@ -222,7 +228,7 @@ test('with two NICs, a node without its memberlist link yields to the peers that
     }
   }
   await sendGratuitousArp('02:00:00:00:ff:01')
-  assert.deepEqual(cluster.ownedBy(node), own, 'a host outside the cluster takes nothing away')
+  assert.deepEqual(cluster.ownedBy(node), own, 'a gratuitous ARP from an external host must not move an address')
   await sendGratuitousArp(linkOf(1, 'eth1', 1).mac ?? '')
   assert.deepEqual([listClaims(node), cluster.notOwnedOnce()], [[localIp], []])
   replug(cluster, node, TWO_NICS)
@@ -247,7 +253,7 @@ test('a VLAN that loses its carrier together with the memberlist link waits for 
   assert.equal(await cluster.until(() => listClaims(node).length > 0, 5000), false)
 })
 
-test('with a direct cable for the memberlist, the survivor takes over when Kubernetes has lost its peer', async () => {
+test("with a direct cable for memberlist traffic, the survivor takes over once its peer's Node is out of service", async () => {
   const cluster = await SpeakerCluster.of({ nodes: 2 }, { links: TWO_NICS })
   cluster.crash(cluster.node(1))
   cluster.plug(cluster.node(0), [UNPLUGGED, CLIENT_LINK])
@@ -257,7 +263,7 @@ test('with a direct cable for the memberlist, the survivor takes over when Kuber
   assert.deepEqual([cluster.node(0).membership.ring.isAlone, cluster.ownedBy(cluster.node(0))], [true, cluster.ips])
 })
 
-/** Starts three nodes with two NICs, and turns off the switch of their memberlist. */
+/** Starts three nodes with two NICs each, and powers off the switch that carries their memberlist traffic. */
 async function startWithoutSwitch(calm: NodeSettings['calm'] = {}): Promise<SpeakerCluster> {
   const cluster = await SpeakerCluster.of(THREE_NODES, { links: TWO_NICS, calm })
   for (const node of cluster.nodes) cluster.cutOff(node)
@@ -266,7 +272,7 @@ async function startWithoutSwitch(calm: NodeSettings['calm'] = {}): Promise<Spea
   return cluster
 }
 
-test('without the memberlist switch, a node keeps an address that a peer announced until it noticed the outage', async () => {
+test('while the memberlist switch is down, a node keeps an address that a peer announced only briefly', async () => {
   const cluster = await startWithoutSwitch()
   const [address = ''] = cluster.ownedBy(cluster.node(0))
   for (let round = 0; round < 2; round++) {
@@ -277,7 +283,7 @@ test('without the memberlist switch, a node keeps an address that a peer announc
   assert.deepEqual(cluster.notOwnedOnce(), [])
 })
 
-test('without the memberlist switch, addresses that follow their Pods to a peer take no other address along', async () => {
+test('while the memberlist switch is down, Local addresses follow their Pods to a peer and no other address moves', async () => {
   const cluster = await startWithoutSwitch()
   const addresses = ['10.20.9.1', '10.20.9.2', '10.20.9.3']
   const putPod = (ip: string, node: number) => {
@@ -325,7 +331,7 @@ test('a node that is undrained without its memberlist link leaves its addresses 
 })
 
 for (const { title, isPeerLost } of [
-  { title: 'answers again if it is the last survivor', isPeerLost: true },
+  { title: 'announces again if it is the last survivor', isPeerLost: true },
   { title: 'leaves its addresses to a live peer', isPeerLost: false },
 ]) {
   test(`a node whose client link flaps while its memberlist link is down ${title}`, async () => {

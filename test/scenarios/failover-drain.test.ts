@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Nodes that are drained by their annotation, and taken back, in simulated time: somebody always answers. */
+/** Tests in simulated time that draining and undraining a node by annotation never leaves an address unannounced. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SpeakerCluster } from '../sim/speaker-node-cluster.ts'
 import { PlainMember } from '../sim/speaker-node-plain.ts'
 
-/** Both nodes answer while one hands over to the other. */
+/** Maximum time in milliseconds for which both nodes announce an address during a handover. */
 const HANDOVER_MS = 3_100
 
 for (const [nodes, loss] of [
@@ -13,7 +13,7 @@ for (const [nodes, loss] of [
   [10, 0],
   [5, 0.2],
 ] as const) {
-  test(`one of ${nodes} nodes with ${loss * 100} % loss is drained and taken back: somebody always answers`, async () => {
+  test(`draining and undraining one of ${nodes} nodes with ${loss * 100} % packet loss leaves no address unannounced`, async () => {
     const cluster = await SpeakerCluster.of({ nodes, seed: nodes })
     cluster.network.setLoss('*', '*', loss)
     const drained = cluster.ownerOf(cluster.ips[0] ?? '')
@@ -33,9 +33,9 @@ for (const [nodes, loss] of [
 }
 
 for (const drainedMs of [100, 1_000, 2_900, 10_000]) {
-  test(`a node is taken back after ${drainedMs} ms: it tells clients, who have heard of another one meanwhile`, async () => {
+  test(`a node that is undrained after ${drainedMs} ms sends gratuitous ARP for its reclaimed addresses`, async () => {
     const cluster = await SpeakerCluster.of({ nodes: 3 })
-    await cluster.advance(10_000) // nothing is announced any more
+    await cluster.advance(10_000) // Wait until the initial gratuitous ARP announcements have ended.
     const node = cluster.ownerOf(cluster.ips[0] ?? '')
     const owned = cluster.ownedBy(node)
     cluster.drain(cluster.nodes.indexOf(node))
@@ -50,7 +50,7 @@ for (const drainedMs of [100, 1_000, 2_900, 10_000]) {
   })
 }
 
-test('a drained node stops, and its next speaker answers for nothing', async () => {
+test('a speaker that restarts on a drained node announces nothing', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 3 })
   const record = cluster.record(cluster.ips, 1)
   cluster.drain(0)
@@ -61,10 +61,10 @@ test('a drained node stops, and its next speaker answers for nothing', async () 
   await cluster.advance(5_000)
   assert.deepEqual([cluster.ownedBy(cluster.node(0)), cluster.notOwnedOnce()], [[], []])
   assert.equal(record.end().nobodyMs, 0)
-  assert.equal(record.severalMs, severalMs, 'nothing moved')
+  assert.equal(record.severalMs, severalMs, 'the restart must not move any address')
 })
 
-test('all nodes are drained at once: each address stays where it was', async () => {
+test('draining all nodes at once leaves every address with its owner', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 3 })
   const owners = cluster.ips.map((ip) => cluster.answering(ip))
   const record = cluster.record(cluster.ips, 1)
@@ -77,7 +77,7 @@ test('all nodes are drained at once: each address stays where it was', async () 
   assert.equal(record.end().nobodyMs, 0)
 })
 
-test('the last other node crashes: the drained one answers again', async () => {
+test('a drained node announces again when the last other node crashes', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 2 })
   cluster.drain(0)
   await cluster.advance(5_000)
@@ -86,12 +86,12 @@ test('the last other node crashes: the drained one answers again', async () => {
   assert.deepEqual(cluster.ownedBy(cluster.node(0)), cluster.ips)
 })
 
-// The other member expects the drained node to answer, so only one of ours may take over.
+// The legacy speaker expects the drained node to announce, so only a metallb-ts speaker may take over.
 for (const [name, ours] of [
-  ['another of ours takes over', 2],
-  ['nobody else of ours is there, so the drained node goes on', 1],
+  ['a drained node hands its addresses to another metallb-ts speaker', 2],
+  ['a drained node keeps its addresses if it is the only metallb-ts speaker', 1],
 ] as const) {
-  test(`beside a speaker like MetalLB's, ${name}`, async () => {
+  test(`with a legacy MetalLB speaker in the memberlist, ${name}`, async () => {
     const cluster = new SpeakerCluster({ nodes: ours + 1, services: 12 })
     await cluster.start(Array.from({ length: ours }, () => ({})))
     const plain = await PlainMember.join(cluster, ours)

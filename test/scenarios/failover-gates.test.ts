@@ -1,13 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Health gates and interfaces told in the ring, in simulated time: who is passed over, and when that ends. */
+/**
+ * Tests in simulated time how health check results and interface states, published in memberlist metadata, exclude
+ * nodes from the Layer 2 election.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { nameOf, SpeakerCluster, serviceObjects } from '../sim/speaker-node-cluster.ts'
 
 const PORT = 8080
-/** Three probes at one every 2 s, the first of which may be 2 s away; and a word to everybody. */
+/**
+ * Time in milliseconds until a failing health check is known to all nodes: three probes at 2 s intervals, the first up
+ * to 2 s away, plus one broadcast.
+ */
 const FALL_MS = 6_100
-/** Two of them. */
+/** Time in milliseconds until a passing health check is known to all nodes: two probes plus one broadcast. */
 const RISE_MS = 4_100
 
 function asksFor(port: number): Record<string, string> {
@@ -26,7 +32,7 @@ function gated(seed: number): Promise<SpeakerCluster> {
   return SpeakerCluster.of({ nodes: 3, seed, annotationsOf: () => asksFor(PORT) })
 }
 
-test('what fails on its owner and passes on others moves, and returns with the first good answers', async () => {
+test('an address moves away when the health check fails only on its owner, and returns when it passes again', async () => {
   const cluster = await gated(1)
   for (const { healthy } of cluster.nodes) healthy.add(PORT)
   await cluster.advance(RISE_MS)
@@ -43,7 +49,7 @@ test('what fails on its owner and passes on others moves, and returns with the f
   assert.ok(record.end().nobodyMs <= 10 && record.severalMs <= 10, `${record.nobodyMs} ${record.severalMs}`)
 })
 
-test('it passes on two of three nodes: they share the addresses; it passes nowhere: as if nothing were probed', async () => {
+test('addresses are spread over the nodes whose health check passes, and over all nodes if it passes nowhere', async () => {
   const cluster = await gated(2)
   const owners = (): string[] => cluster.ips.map((ip) => cluster.ownerOf(ip).name)
   const without = owners()
@@ -57,7 +63,7 @@ test('it passes on two of three nodes: they share the addresses; it passes nowhe
   assert.ok(record.end().nobodyMs <= 20, `${record.nobodyMs} ms`)
 })
 
-test('the last node that passes crashes: all others answer again within half a second', async () => {
+test('when the last healthy node crashes, the unhealthy nodes take over within half a second', async () => {
   const cluster = await gated(3)
   cluster.node(2).healthy.add(PORT)
   await cluster.advance(RISE_MS)
@@ -69,7 +75,7 @@ test('the last node that passes crashes: all others answer again within half a s
   assert.ok(record.end().nobodyMs <= 420, `${record.nobodyMs} ms`)
 })
 
-test('Services that share an address: one node answers, and their health check counts only while they ask for the same', async () => {
+test('a shared address has one owner, and its health check applies only while all Services use the same port', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 3, services: 1, annotationsOf: () => sharing(PORT) })
   const [ip = ''] = cluster.ips
   const first = cluster.ownerOf(ip)
@@ -86,19 +92,22 @@ test('Services that share an address: one node answers, and their health check c
     for (const each of serviceObjects(ip, sharing(port)))
       cluster.api.put({ ...each, metadata: { ...each.metadata, namespace: 'other' } })
     await cluster.advance(100)
-    assert.deepEqual(cluster.answering(ip), [owner.name], `the other Service asks for ${port}`)
+    assert.deepEqual(cluster.answering(ip), [owner.name], `the other Service uses health check port ${port}`)
   }
   cluster.api.delete('Service', 'other', `web-${ip.replaceAll('.', '-')}`)
   await cluster.advance(100)
   assert.deepEqual(cluster.answering(ip), [second.name])
 })
 
-/** As many as fit are told; what is left out counts as failed at that node, for itself as well. */
+/**
+ * A node publishes as many health check results as fit in its metadata. All nodes, including itself, treat the omitted
+ * checks as failed.
+ */
 for (const [gates, told] of [
   [240, 120],
   [400, 150],
 ] as const) {
-  test(`${gates} gates, of which half pass on one node only: it answers for at least ${told} of those, each has one owner`, async () => {
+  test(`with ${gates} health checks, half of which pass on one node only, that node owns at least ${told} of those addresses`, async () => {
     const cluster = await SpeakerCluster.of({ nodes: 3, services: gates, annotationsOf: asksForItsOwn })
     const [well] = cluster.nodes
     for (let service = 0; service < gates / 2; service++) well?.healthy.add(20_000 + service)
@@ -108,12 +117,12 @@ for (const [gates, told] of [
     assert.ok(healthy.length >= told, `${healthy.length}`)
     assert.ok(
       cluster.ips.slice(gates / 2).some((ip) => cluster.node(1).answers(ip)),
-      'what passes nowhere is shared',
+      'addresses whose check passes nowhere must be spread over the nodes',
     )
   })
 }
 
-test('330 health checks of one tenant: another one keeps its address, and it moves when its own check fails', async () => {
+test('330 health checks in one namespace do not displace the health check of another namespace', async () => {
   const cluster = await SpeakerCluster.of({
     nodes: 3,
     services: 331,
@@ -126,12 +135,12 @@ test('330 health checks of one tenant: another one keeps its address, and it mov
   for (const { healthy } of cluster.nodes) healthy.add(PORT)
   for (let service = 1; service <= 180; service++) owner.healthy.add(20_000 + service)
   await cluster.advance(RISE_MS + FALL_MS)
-  assert.deepEqual(record.end().of(ip).slice(1), [], 'nothing was wrong with it')
+  assert.deepEqual(record.end().of(ip).slice(1), [], 'the address must not move while its check passes')
   owner.healthy.delete(PORT)
-  assert.ok(await cluster.until(() => !owner.answers(ip), FALL_MS), 'its check still counts')
+  assert.ok(await cluster.until(() => !owner.answers(ip), FALL_MS), 'the address must still move when its check fails')
 })
 
-test('all speakers start within a second: each address stays with its owner while health checks begin to pass', async () => {
+test('no address moves while health checks start to pass after all speakers start within a second', async () => {
   const cluster = new SpeakerCluster({ nodes: 3, annotationsOf: asksForItsOwn })
   const healthy = cluster.ips.map((_, service) => 20_000 + service)
   const starts: Promise<void>[] = []
@@ -150,7 +159,7 @@ test('all speakers start within a second: each address stays with its owner whil
   )
 })
 
-test('a node without the interface that the advertisement names answers for nothing; another one loses it and gets it back', async () => {
+test('a node announces only while it has the interface that the L2Advertisement names', async () => {
   const cluster = new SpeakerCluster({ nodes: 3, interfaces: ['eth1'] })
   const both = { links: ['eth0', 'eth1'] }
   await cluster.start([both, both, {}])
@@ -170,7 +179,7 @@ test('a node without the interface that the advertisement names answers for noth
   assert.ok(cluster.isOwnedOnce())
 })
 
-test('no node has the interface: nobody answers, until one gets it', async () => {
+test('no node announces until one has the interface that the L2Advertisement names', async () => {
   const cluster = new SpeakerCluster({ nodes: 2, interfaces: ['eth1'] })
   await cluster.start([{}, {}])
   await cluster.advance(1_000)

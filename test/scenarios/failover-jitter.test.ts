@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Delay spikes between the nodes, as on VPN and Wi-Fi links, in simulated time. */
+/** Tests the failure detector in simulated time against latency spikes between nodes, as on VPN and Wi-Fi links. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SpeakerCluster } from '../sim/speaker-node-cluster.ts'

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Speakers whose member lists have different keys, in simulated time: two rings, which both announce, and say why. */
+/**
+ * Tests speakers with different memberlist keys in simulated time. They form two memberlists (split brain), both
+ * announce, and all log the cause.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type NodeSettings, SpeakerCluster } from '../sim/speaker-node-cluster.ts'
@@ -7,11 +10,11 @@ import { type NodeSettings, SpeakerCluster } from '../sim/speaker-node-cluster.t
 const OURS = { key: new Uint8Array(32).fill(7) }
 
 const OTHERS: [string, NodeSettings][] = [
-  ['another key', { key: new Uint8Array(32).fill(8) }],
-  ['no key', { key: null }],
+  ['a different memberlist key', { key: new Uint8Array(32).fill(8) }],
+  ['no memberlist key', { key: null }],
 ]
 for (const [what, settings] of OTHERS) {
-  test(`a node with ${what} is a ring of its own: it answers for all, and every node says so within a minute`, async () => {
+  test(`a node with ${what} announces every address itself, and all nodes log the split brain within a minute`, async () => {
     const cluster = new SpeakerCluster({ nodes: 3 })
     await cluster.start([OURS, OURS, settings])
     await cluster.advance(65_000)
@@ -23,7 +26,7 @@ for (const [what, settings] of OTHERS) {
   })
 }
 
-test('a speaker that restarts with another key hears of the other ring within seconds', async () => {
+test('a speaker that restarts with a different memberlist key logs the split brain within seconds', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 3 }, OURS)
   await cluster.terminate(cluster.node(2))
   await cluster.advance(1_000)
@@ -32,7 +35,7 @@ test('a speaker that restarts with another key hears of the other ring within se
   assert.equal(log.filter(({ event }) => event === 'otherRing').length, 1)
 })
 
-test('with the same key they are one ring, and a crash is found as without one', async () => {
+test('speakers with the same key form one memberlist and detect a crash within 410 ms', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 3 }, OURS)
   const record = cluster.record()
   cluster.crash(cluster.ownerOf(cluster.ips[0] ?? ''))

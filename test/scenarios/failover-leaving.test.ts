@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Speakers that begin and end in peace, in simulated time: somebody always answers. */
+/** Tests in simulated time that speakers which start and shut down gracefully never leave an address unannounced. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SpeakerCluster } from '../sim/speaker-node-cluster.ts'
 
-// The leaver tells all, and answers for another 500 ms while they plan and announce.
+// The leaving speaker notifies all members and keeps announcing for 500 ms while they replan and take over.
 for (const [nodes, loss] of [
   [2, 0],
   [3, 0],
@@ -12,7 +12,7 @@ for (const [nodes, loss] of [
   [3, 0.2],
   [5, 0.3],
 ] as const) {
-  test(`SIGTERM on one of ${nodes} nodes with ${loss * 100} % loss: somebody always answers, two for 510 ms at most`, async () => {
+  test(`SIGTERM on one of ${nodes} nodes with ${loss * 100} % packet loss causes no outage and at most 510 ms of overlap`, async () => {
     const cluster = await SpeakerCluster.of({ nodes, seed: nodes })
     cluster.network.setLoss('*', '*', loss)
     const leaver = cluster.ownerOf(cluster.ips[0] ?? '')
@@ -25,7 +25,7 @@ for (const [nodes, loss] of [
   })
 }
 
-test('who has thousands of Services to hand over answers until others had the time for them', async () => {
+test('a leaving speaker with 10,000 Services keeps announcing for at least 3 s so that peers can take over', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 3 })
   const leaver = cluster.ownerOf(cluster.ips[0] ?? '')
   const owned = cluster.ownedBy(leaver)
@@ -35,7 +35,7 @@ test('who has thousands of Services to hand over answers until others had the ti
   assert.deepEqual(cluster.ownedBy(leaver), owned)
 })
 
-test('SIGTERM on the only node: it ends at once', async () => {
+test('the only speaker exits immediately on SIGTERM', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 1 })
   const startMs = cluster.clock.monotonicMs()
   await cluster.terminate(cluster.node(0))
@@ -43,7 +43,7 @@ test('SIGTERM on the only node: it ends at once', async () => {
   assert.deepEqual(cluster.answering(cluster.ips[0] ?? ''), [])
 })
 
-test('a new node answers only when it says so, and nobody is missed meanwhile', async () => {
+test('a new node takes over its share of addresses with no outage and at most 20 ms of overlap', async () => {
   const cluster = new SpeakerCluster({ nodes: 3 })
   await cluster.start([{}, {}])
   await cluster.advance(3_000)
@@ -58,10 +58,10 @@ test('a new node answers only when it says so, and nobody is missed meanwhile', 
 })
 
 for (const [name, betweenMs] of [
-  ['one after the other', 2_000],
-  ['one right after the other', 0],
+  ['with pauses of 2 s', 2_000],
+  ['without pauses', 0],
 ] as const) {
-  test(`all of five speakers restart ${name}: somebody always answers, two for 510 ms at most`, async () => {
+  test(`a rolling restart of five speakers ${name} causes no outage and at most 510 ms of overlap`, async () => {
     const cluster = await SpeakerCluster.of({ nodes: 5 })
     const record = cluster.record(cluster.ips, 2)
     for (let number = 0; number < 5; number++) {
@@ -77,18 +77,18 @@ for (const [name, betweenMs] of [
   })
 }
 
-test('50 speakers begin at the same moment: each address has one owner within 3 s; one crashes, and 410 ms later again', async (context) => {
+test('50 speakers that start simultaneously converge within 3 s and recover from a crash within 410 ms', async (context) => {
   const cluster = new SpeakerCluster({ nodes: 50 })
   await cluster.start(Array.from({ length: 50 }, () => ({})))
   assert.ok(await cluster.ownedOnceWithin(3_000 - cluster.clock.monotonicMs()))
-  context.diagnostic(`one owner each after ${cluster.clock.monotonicMs()} ms`)
+  context.diagnostic(`every address had one owner after ${cluster.clock.monotonicMs()} ms`)
   await cluster.advance(3_000)
   assert.ok(cluster.isOwnedOnce())
   const victim = cluster.ownerOf(cluster.ips[0] ?? '')
   const record = cluster.record(cluster.ownedBy(victim))
   cluster.crash(victim)
   await cluster.advance(1_000)
-  context.diagnostic(`nobody answered for ${record.end().nobodyMs} ms`)
+  context.diagnostic(`addresses were unannounced for ${record.end().nobodyMs} ms`)
   assert.ok(record.nobodyMs <= 410 && record.severalMs === 0)
   assert.ok(cluster.isOwnedOnce())
 })

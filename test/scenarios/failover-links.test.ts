@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Nodes that live, but that clients do not reach: no carrier, another network, out of service. In simulated time. */
+/**
+ * Tests the Layer 2 election in simulated time with nodes that are alive but unreachable for clients: no carrier,
+ * another subnet, or out of service.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type LinkSketch, SpeakerCluster, serviceObjects } from '../sim/speaker-node-cluster.ts'
 import { PlainMember, ranking } from '../sim/speaker-node-plain.ts'
 
 const ALL = ['node0', 'node1', 'node2']
-/** eth0 is for the ring, and eth1 is in the network of the pool. */
+/** eth0 carries the memberlist traffic, and eth1 is in the pool's subnet. */
 const links = (clients: Partial<Exclude<LinkSketch, string>> = {}): LinkSketch[] => [
   'eth0',
   { name: 'eth1', addresses: [{ address: '10.20.255.1', prefixBits: 16 }], ...clients },
@@ -19,16 +22,16 @@ function assertElectedAmong(cluster: SpeakerCluster, names: readonly string[]): 
   )
 }
 
-/** Name, the interfaces of the advertisement, and what becomes of eth1. */
+/** Case name, the interfaces of the L2Advertisement, and the change to eth1. */
 const LOSSES: [string, string[], Parameters<typeof links>[0]][] = [
-  ['the named interface loses its carrier', ['eth1'], { carrier: false }],
-  ['the named interface is set down', ['eth1'], { up: false, carrier: false }],
-  ['the named interface gets a MAC address of VRRP', ['eth1'], { mac: '00:00:5e:00:01:33' }],
-  ['the interface in the network of the pool loses its carrier', [], { carrier: false }],
-  ['the node loses its address in the network of the pool', [], { addresses: [] }],
+  ['the advertised interface loses its carrier', ['eth1'], { carrier: false }],
+  ['the advertised interface is set down', ['eth1'], { up: false, carrier: false }],
+  ['the advertised interface gets a VRRP MAC address', ['eth1'], { mac: '00:00:5e:00:01:33' }],
+  ["the interface in the pool's subnet loses its carrier", [], { carrier: false }],
+  ["the node loses its address in the pool's subnet", [], { addresses: [] }],
 ]
 for (const [name, interfaces, loss] of LOSSES) {
-  test(`${name}: others answer at once, and give the addresses back`, async () => {
+  test(`peers take over immediately when ${name}, and hand the addresses back on recovery`, async () => {
     const cluster = await SpeakerCluster.of({ nodes: 3, services: 12, interfaces }, { links: links() })
     const node = cluster.node(0)
     assert.notDeepEqual(cluster.ownedBy(node), [])
@@ -43,14 +46,14 @@ for (const [name, interfaces, loss] of LOSSES) {
   })
 }
 
-test('no node has an address in the network of the pool: all are elected', async () => {
+test("all nodes are eligible if none has an address in the pool's subnet", async () => {
   const cluster = await SpeakerCluster.of({ nodes: 3, services: 12 }, { links: links() })
   for (const node of cluster.nodes) cluster.plug(node, links({ addresses: [] }))
   await cluster.advance(20)
   assertElectedAmong(cluster, ALL)
 })
 
-test('a new pool in a network of all nodes: no node takes itself for the only one there', async () => {
+test('adding a pool in a subnet of all nodes never gives an address two owners', async () => {
   const dmz = { addresses: [{ address: '10.30.255.1', prefixBits: 16 }] }
   const cluster = await SpeakerCluster.of({ nodes: 3, services: 0 }, { links: links(dmz) })
   cluster.ips.push('10.30.0.1', '10.30.0.2')
@@ -63,7 +66,7 @@ test('a new pool in a network of all nodes: no node takes itself for the only on
   assertElectedAmong(cluster, ALL)
 })
 
-test('the only node in the network of the pool dies: the others take over', async () => {
+test("nodes outside the pool's subnet take over when the only node in it crashes", async () => {
   const cluster = new SpeakerCluster({ nodes: 3, services: 12 })
   await cluster.start([{ links: links() }, {}, {}])
   await cluster.advance(3_000)
@@ -73,10 +76,10 @@ test('the only node in the network of the pool dies: the others take over', asyn
   assertElectedAmong(cluster, ALL.slice(1))
 })
 
-/** Name, the interfaces of the advertisement, and what happens to node 0. */
+/** Case name, the interfaces of the L2Advertisement, and the change that makes node 0 ineligible. */
 const HINDRANCES: [string, string[], (cluster: SpeakerCluster) => void][] = [
   ['has no carrier', ['eth1'], (cluster) => cluster.plug(cluster.node(0), links({ carrier: false }))],
-  ['is in another network', [], (cluster) => cluster.plug(cluster.node(0), ['eth0'])],
+  ['is in another subnet', [], (cluster) => cluster.plug(cluster.node(0), ['eth0'])],
   ['is out of service', [], (cluster) => cluster.putOutOfService(0)],
 ]
 for (const [hindrance, interfaces, hinder] of HINDRANCES) {

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A speaker that reaches none of the others, though they answer clients, in simulated time. */
+/**
+ * Tests the split-brain guard in simulated time: a speaker reaches no other member, while those members still reply to
+ * clients.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decode, encode } from '../../src/l2/arp.ts'
 import { supervise } from '../../src/lib/supervise.ts'
 import { SpeakerCluster, serviceObjects } from '../sim/speaker-node-cluster.ts'
 
-/** The last of three nodes has lost its speaker, and starts it again where it reaches nobody. */
+/** Starts three nodes, crashes the last speaker, and restarts it cut off from the other members. */
 async function restartedAlone(): Promise<Readonly<{ cluster: SpeakerCluster; lone: () => string[] }>> {
   const cluster = await SpeakerCluster.of({ nodes: 3, services: 12 })
   cluster.crash(cluster.node(2))
@@ -18,7 +21,7 @@ async function restartedAlone(): Promise<Readonly<{ cluster: SpeakerCluster; lon
   return { cluster, lone: () => cluster.ownedBy(node) }
 }
 
-test('others answer: it claims nothing of theirs for 10 s, and all after that', async () => {
+test('an isolated speaker defers for 10 s to peers that reply to ARP probes, then claims all addresses', async () => {
   const { cluster, lone } = await restartedAlone()
   assert.deepEqual([lone(), cluster.said('othersAnswer')], [[], 1])
   await cluster.advance(9000)
@@ -27,14 +30,14 @@ test('others answer: it claims nothing of theirs for 10 s, and all after that', 
   assert.deepEqual([lone(), cluster.said('claimedAnyway')], [cluster.ips, 1])
 })
 
-test('others answer, and die: it answers within two seconds', async () => {
+test('an isolated speaker claims all addresses within 2 s after the peers that replied to its probes crash', async () => {
   const { cluster, lone } = await restartedAlone()
   for (const node of cluster.nodes.slice(0, 2)) cluster.crash(node)
   await cluster.advance(2000)
   assert.deepEqual(lone(), cluster.ips)
 })
 
-test('it finds the others: its addresses are handed over, and none has two owners for long', async () => {
+test('an isolated speaker that rejoins takes over its addresses with no outage and at most 50 ms of overlap', async () => {
   const { cluster, lone } = await restartedAlone()
   const record = cluster.record()
   await cluster.advance(2000)
@@ -46,7 +49,7 @@ test('it finds the others: its addresses are handed over, and none has two owner
   assert.ok(record.severalMs <= 50, `${record.severalMs} ms`)
 })
 
-test('an address that only this node may answer for is claimed at once, while others are left to those that answer', async () => {
+test('an isolated speaker immediately claims an address for which only it is eligible, and defers for the rest', async () => {
   const { cluster, lone } = await restartedAlone()
   const ip = '10.20.9.9'
   for (const each of serviceObjects(ip, {}, { node: 2, isLocal: true })) cluster.api.put(each)
@@ -54,7 +57,7 @@ test('an address that only this node may answer for is claimed at once, while ot
   assert.deepEqual([cluster.answering(ip), lone()], [['node2'], []])
 })
 
-test('two nodes that do not hear each other for a while: neither answers for what is the other one’s', async () => {
+test('no address moves while two nodes cannot reach each other for 9 s but still reply to ARP', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 2 })
   const record = cluster.record()
   cluster.cutOff(cluster.node(0))
@@ -64,7 +67,7 @@ test('two nodes that do not hear each other for a while: neither answers for wha
   assert.deepEqual([record.end().changes, cluster.said('othersAnswer')], [0, 2])
 })
 
-test('a router that answers for a dead node by proxy ARP does not delay the failover', async () => {
+test('a router that replies for a dead node by proxy ARP does not delay the failover', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 2 })
   const mac = '02:00:00:00:00:ff'
   cluster.proxyArp = (frame) => {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Two machines with the name of one node, in simulated time: one of them answers for it; and a node that moves. */
+/**
+ * Tests memberlist name conflicts in simulated time: only one of two machines with the same node name announces, and a
+ * node may change its IP address.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { supervise } from '../../src/lib/supervise.ts'
@@ -7,7 +10,7 @@ import { SpeakerCluster } from '../sim/speaker-node-cluster.ts'
 
 const COPY = 3
 
-test('a copy of a node stays away and says why; the node is not disturbed, and the copy takes its place when it dies', async () => {
+test('a cloned node logs the name conflict and announces nothing until the original dies', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 3 })
   const original = cluster.ownerOf(cluster.ips[0] ?? '')
   const ips = cluster.ownedBy(original)
@@ -29,7 +32,7 @@ test('a copy of a node stays away and says why; the node is not disturbed, and t
   assert.deepEqual([cluster.ownedBy(copy), cluster.notOwnedOnce()], [ips, []])
 })
 
-test('a copy that begins alone, as its network is late, gives up the name when it finds the others', async () => {
+test('a cloned node that starts isolated gives up the name when it reaches the other members', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 3 })
   const original = cluster.node(1)
   const copy = await cluster.add(COPY, { name: original.name })
@@ -43,7 +46,7 @@ test('a copy that begins alone, as its network is late, gives up the name when i
   assert.deepEqual([cluster.ownedBy(copy), cluster.notOwnedOnce()], [[], []])
 })
 
-test('a node is cut off, and its copy takes its place: when it is back, it has its name again', async () => {
+test('a partitioned node reclaims its name and addresses from its clone when the partition heals', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 3 })
   const original = cluster.node(1)
   const ips = cluster.ownedBy(original)
@@ -61,7 +64,7 @@ test('a node is cut off, and its copy takes its place: when it is back, it has i
 })
 
 for (let seed = 1; seed <= 10; seed++) {
-  test(`a node and its copy begin at about the same time as all others (${seed}): each address has one owner`, async () => {
+  test(`every address has one stable owner when a node and its clone start together with the cluster (seed ${seed})`, async () => {
     const cluster = new SpeakerCluster({ nodes: 3, seed })
     for (const number of [0, 1, 2]) await cluster.add(number)
     await cluster.add(COPY, { name: cluster.node(0).name })
@@ -77,7 +80,7 @@ for (let seed = 1; seed <= 10; seed++) {
 }
 
 for (const awayMs of [200, 1000, 20_000]) {
-  test(`a node that crashed returns with another address after ${awayMs} ms: it has its addresses within 3 s, alone`, async () => {
+  test(`a node that returns with a new IP address ${awayMs} ms after a crash reclaims its addresses within 3 s`, async () => {
     const cluster = await SpeakerCluster.of({ nodes: 3 })
     const before = cluster.ownerOf(cluster.ips[0] ?? '')
     const ips = cluster.ownedBy(before)

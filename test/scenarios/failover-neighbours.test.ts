@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A ring that is too large for all to watch each other, in simulated time. */
+/** Tests Layer 2 failover in simulated time in a memberlist that is too large for a full BFD mesh. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { watchPeers } from '../../src/programs/speaker/ring/watch-peers.ts'
 import { SpeakerCluster } from '../sim/speaker-node-cluster.ts'
 
-test('a node crashes together with all that watch it: others answer within 2 s, and no live node loses an address', async () => {
+test('when a node crashes together with all its BFD mesh peers, failover takes at most 2 s and moves no other address', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 34 })
   const victim = cluster.ownerOf(cluster.ips[0] ?? '')
   const names = cluster.nodes.map(({ name }) => name)
@@ -19,7 +19,7 @@ test('a node crashes together with all that watch it: others answer within 2 s, 
   assert.deepEqual([dying.length, lost.severalMs, kept.end().changes, cluster.said('accused')], [7, 0, 0, 0])
   assert.ok(cluster.isOwnedOnce())
 
-  // In a ring of this size, the others plan only the Services that the returning node touches.
+  // In a memberlist of this size, the peers replan only the Services that depend on the returning node.
   const back = await cluster.restart(names.indexOf(victim.name))
   await cluster.advance(1_000)
   assert.deepEqual([cluster.ownerOf(cluster.ips[0] ?? '').name, cluster.notOwnedOnce()], [back.name, []])

@@ -1,31 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Nodes that cannot hear each other for a while, in simulated time: two owners during it, one soon after it. */
+/**
+ * Tests network partitions in simulated time: each address has an owner on both sides during the partition, and a
+ * single owner soon after it heals.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SpeakerCluster } from '../sim/speaker-node-cluster.ts'
 
 for (const cutMs of [2_000, 10_000, 40_000, 100_000]) {
-  test(`halves that were apart for ${cutMs / 1000} s: one owner for each address within 2 s after it`, async (context) => {
+  test(`every address has one owner within 2 s after a partition of ${cutMs / 1000} s into halves heals`, async (context) => {
     const cluster = await SpeakerCluster.of({ nodes: 6, services: 6, seed: cutMs })
     const record = cluster.record(cluster.ips, 50)
     cluster.cutOff(cluster.node(0), cluster.node(1), cluster.node(2))
     await cluster.advance(cutMs)
     assert.ok(
       cluster.ips.every((ip) => cluster.answering(ip).length === 2),
-      'clients on both sides are served',
+      'each side of the partition must announce every address',
     )
     cluster.network.heal()
     const healedMs = cluster.clock.monotonicMs()
-    assert.ok(await cluster.ownedOnceWithin(2_000), 'two owners')
-    context.diagnostic(`one owner ${cluster.clock.monotonicMs() - healedMs} ms after it`)
+    assert.ok(await cluster.ownedOnceWithin(2_000), 'an address still has two owners')
+    context.diagnostic(`ownership converged ${cluster.clock.monotonicMs() - healedMs} ms after the partition healed`)
     await cluster.advance(5_000)
     assert.ok(cluster.isOwnedOnce())
-    assert.ok(record.end().nobodyMs < 50, 'somebody always answered')
+    assert.ok(record.end().nobodyMs < 50, 'no address may be unannounced')
   })
 }
 
 for (const cutMs of [300, 1_000, 20_000]) {
-  test(`the link of one of four nodes is down for ${cutMs} ms: others answer after 410 ms, and one owner within 2 s after it`, async () => {
+  test(`a ${cutMs} ms link outage on one of four nodes fails over only after 410 ms, and converges within 2 s of recovery`, async () => {
     const cluster = await SpeakerCluster.of({ nodes: 4, seed: cutMs })
     const node = cluster.ownerOf(cluster.ips[0] ?? '')
     const others = cluster.nodes.filter((each) => each !== node)
@@ -33,7 +36,11 @@ for (const cutMs of [300, 1_000, 20_000]) {
     cluster.cutOff(node)
     await cluster.advance(Math.min(cutMs, 410))
     const isServed = (ip: string): boolean => others.some((each) => each.answers(ip))
-    assert.equal(owned.every(isServed), cutMs >= 410, 'clients beside the others are served')
+    assert.equal(
+      owned.every(isServed),
+      cutMs >= 410,
+      'the peers must take over only if the outage exceeds the detection time',
+    )
     await cluster.advance(cutMs - Math.min(cutMs, 410))
     cluster.network.heal()
     assert.ok(await cluster.ownedOnceWithin(2_000))
@@ -42,7 +49,7 @@ for (const cutMs of [300, 1_000, 20_000]) {
   })
 }
 
-test('halves of a ring of 33, in which not everybody watches everybody, are one within 2 s; then a crash is found in 410 ms', async () => {
+test('33 speakers with a partial BFD mesh converge within 2 s after a partition and then detect a crash in 410 ms', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 33 })
   cluster.cutOff(...cluster.nodes.slice(0, 16))
   await cluster.advance(1_000)
@@ -56,7 +63,7 @@ test('halves of a ring of 33, in which not everybody watches everybody, are one 
 })
 
 for (const apart of [1, 2]) {
-  test(`${apart} of four nodes apart: when they are back each owner tells clients, who may have heard of another one`, async () => {
+  test(`every owner sends gratuitous ARP after a partition that isolated ${apart} of four nodes heals`, async () => {
     const cluster = await SpeakerCluster.of({ nodes: 4 })
     await cluster.advance(10_000)
     cluster.cutOff(...cluster.nodes.slice(0, apart))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Processes that are stopped and machines that sleep, in simulated time. Who was away is silent until it has asked. */
+/**
+ * Tests suspended processes and sleeping machines in simulated time. A resumed speaker announces nothing until it has
+ * resynchronized with its peers.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SpeakerCluster } from '../sim/speaker-node-cluster.ts'
@@ -16,8 +19,9 @@ const PAUSES: ['stop' | 'sleep', number][] = [
   ['sleep', 600_000],
 ]
 for (const [how, pausedMs] of PAUSES) {
-  const what = how === 'stop' ? `a process is stopped for ${pausedMs} ms` : `a machine sleeps for ${pausedMs / 1000} s`
-  test(`${what}: others answer within 410 ms, and it again at once when it goes on, never two for more than 5 ms`, async () => {
+  const what =
+    how === 'stop' ? `a process is suspended for ${pausedMs} ms` : `a machine sleeps for ${pausedMs / 1000} s`
+  test(`when ${what}, failover takes at most 410 ms and failback overlaps for at most 5 ms`, async () => {
     const cluster = await SpeakerCluster.of({ nodes: 3, seed: pausedMs })
     const owner = cluster.ownerOf(cluster.ips[0] ?? '')
     const owned = cluster.ownedBy(owner)
@@ -26,19 +30,19 @@ for (const [how, pausedMs] of PAUSES) {
     await cluster.advance(Math.min(pausedMs, 1_000))
     before.end()
     await cluster.advance(Math.max(0, pausedMs - 1_000))
-    assert.ok(before.nobodyMs <= 410, `nobody answered for ${before.nobodyMs} ms`)
+    assert.ok(before.nobodyMs <= 410, `addresses were unannounced for ${before.nobodyMs} ms`)
     const after = cluster.record(cluster.ips, 1)
     cluster.goOn(owner)
     await cluster.advance(10)
     assert.deepEqual(cluster.ownedBy(owner), owned)
     await cluster.advance(2_000)
     assert.ok(cluster.isOwnedOnce())
-    assert.ok(after.end().severalMs <= 5, `two answered for ${after.severalMs} ms`)
-    assert.ok(after.nobodyMs <= 5, `nobody answered for ${after.nobodyMs} ms`)
+    assert.ok(after.end().severalMs <= 5, `addresses had several owners for ${after.severalMs} ms`)
+    assert.ok(after.nobodyMs <= 5, `addresses were unannounced for ${after.nobodyMs} ms`)
   })
 }
 
-test('a process that was stopped while others were stopped too takes nobody for dead', async () => {
+test('speakers that are suspended and resumed together declare no peer dead', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 3 })
   const said = cluster.said('serviceAnnounced')
   for (const node of cluster.nodes) cluster.stop(node)
@@ -49,10 +53,10 @@ test('a process that was stopped while others were stopped too takes nobody for 
   assert.deepEqual([cluster.said('speakerLost'), cluster.said('serviceAnnounced') - said], [0, 0])
 })
 
-// Its watches ended in peace with the pause, and so it takes memberlist's time until the others are dead for it. But the
-// last of them answers clients, and so it leaves that one what it answers for, for 10 s.
-test('a node that goes on while it is cut off is silent for 2 s, then answers for its own, and 22 s later for all', async () => {
-  const cluster = await SpeakerCluster.of({ nodes: 3, seed: 4 }) // with the other order of probes, it takes 27 s
+// The pause closed the node's BFD sessions without a failure, so only memberlist's slower failure detector declares the
+// peers dead. The last peer still replies to ARP, so the split-brain guard defers to it for another 10 s.
+test('a node that resumes while partitioned waits 2 s, announces its previous addresses, and all addresses 22 s later', async () => {
+  const cluster = await SpeakerCluster.of({ nodes: 3, seed: 4 }) // With the opposite probe order, this takes 27 s.
   const owner = cluster.ownerOf(cluster.ips[0] ?? '')
   const owned = cluster.ownedBy(owner)
   cluster.stop(owner)
@@ -72,7 +76,7 @@ test('a node that goes on while it is cut off is silent for 2 s, then answers fo
   assert.ok(await cluster.ownedOnceWithin(2_000))
 })
 
-test('a node that goes on under 30 % loss: never two for more than 300 ms', async () => {
+test('a node that resumes under 30 % packet loss overlaps with another owner for at most 300 ms', async () => {
   let longestMs = 0
   for (let seed = 1; seed <= 10; seed++) {
     const cluster = await SpeakerCluster.of({ nodes: 3, seed })
@@ -88,7 +92,7 @@ test('a node that goes on under 30 % loss: never two for more than 300 ms', asyn
   assert.ok(longestMs <= 300, `${longestMs} ms`)
 })
 
-test('wall clocks jump an hour to and fro: nobody notices', async () => {
+test('wall clock steps of an hour in either direction move no address', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 3 })
   const record = cluster.record(cluster.ips, 10)
   for (const byMs of [3_600_000, -7_200_000, 3_600_000]) {

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A member like MetalLB's speaker in the ring, which says nothing of itself and has no watch. In simulated time. */
+/**
+ * Tests a memberlist that includes a legacy MetalLB speaker, which publishes no metadata and runs no BFD, in simulated
+ * time.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromHex } from '../../src/lib/bytes.ts'
 import { addressOf, RING_PORT, SpeakerCluster } from '../sim/speaker-node-cluster.ts'
 import { PlainMember } from '../sim/speaker-node-plain.ts'
 
-/** Nodes 0 and 1 have speakers of ours, node 2 the other one. */
+/** Starts metallb-ts speakers on nodes 0 and 1, and a legacy speaker on node 2. */
 async function mixed(seed: number, meta?: Uint8Array): Promise<[SpeakerCluster, PlainMember]> {
   const cluster = new SpeakerCluster({ nodes: 3, services: 12, seed })
   await cluster.start([{}, {}])
@@ -15,7 +18,7 @@ async function mixed(seed: number, meta?: Uint8Array): Promise<[SpeakerCluster, 
   return [cluster, plain]
 }
 
-test('all agree on who answers for each address, the other one for some', async () => {
+test('metallb-ts speakers and a legacy MetalLB speaker elect the same owner for every address', async () => {
   const [cluster, plain] = await mixed(1)
   assert.deepEqual(cluster.notOwnedOnce(), [])
   for (const ip of cluster.ips) assert.deepEqual(cluster.answering(ip), [plain.winnerOf(ip)])
@@ -23,7 +26,7 @@ test('all agree on who answers for each address, the other one for some', async 
   assert.ok(cluster.ips.some((ip) => !plain.answers(ip)))
 })
 
-test('it crashes: ours answer within 9 s, as fast as memberlist finds it', async (context) => {
+test('the addresses of a crashed legacy speaker fail over within 9 s, the memberlist detection time', async (context) => {
   const [cluster, plain] = await mixed(2)
   const record = cluster.record(
     cluster.ips.filter((ip) => plain.answers(ip)),
@@ -33,12 +36,12 @@ test('it crashes: ours answer within 9 s, as fast as memberlist finds it', async
   cluster.network.kill(plain.address)
   assert.ok(await cluster.ownedOnceWithin(9_000))
   await cluster.advance(1_000)
-  context.diagnostic(`nobody answered for ${record.end().nobodyMs} ms`)
-  assert.ok(record.nobodyMs >= 4_000, 'it had its time to protest')
+  context.diagnostic(`addresses were unannounced for ${record.end().nobodyMs} ms`)
+  assert.ok(record.nobodyMs >= 4_000, 'the legacy speaker must get the full suspicion timeout to refute')
   assert.equal(record.severalMs, 0)
 })
 
-test('one of ours crashes: the other one hears of it from the watch, and takes over within half a second', async () => {
+test('a legacy speaker takes over within half a second when BFD detects the crash of a metallb-ts speaker', async () => {
   const [cluster, plain] = await mixed(3)
   const victim = cluster.node(0)
   const record = cluster.record(cluster.ownedBy(victim))
@@ -49,7 +52,7 @@ test('one of ours crashes: the other one hears of it from the watch, and takes o
   assert.ok(record.end().nobodyMs <= 420, `${record.nobodyMs} ms`)
 })
 
-test('it leaves in peace: ours answer within 10 ms', async () => {
+test('the addresses of a legacy speaker that leaves gracefully are taken over within 10 ms', async () => {
   const [cluster, plain] = await mixed(4)
   const record = cluster.record(cluster.ips, 1)
   await cluster.awaited(plain.gossip.leave(1_000))
@@ -59,7 +62,10 @@ test('it leaves in peace: ours answer within 10 ms', async () => {
   assert.ok(cluster.isOwnedOnce())
 })
 
-/** The other one runs on node 2, and answers for all addresses. Ours on node 0 has bound its sockets. */
+/**
+ * Starts a legacy speaker on node 2, which announces all addresses, and adds a metallb-ts speaker on node 0 that has
+ * bound its sockets but not started.
+ */
 async function beforeStart() {
   const cluster = new SpeakerCluster({ nodes: 3, services: 12 })
   const plain = await PlainMember.join(cluster, 2)
@@ -68,7 +74,7 @@ async function beforeStart() {
   return { cluster, plain, ours, knowsOurs }
 }
 
-test('ours starts: it answers for its addresses, and no others, before the other one hears of it', async () => {
+test('a starting speaker announces exactly its elected addresses before a legacy speaker learns of it', async () => {
   const { cluster, plain, ours } = await beforeStart()
   let answered: string[] | undefined
   plain.gossip.listen({ onChange: () => void (answered ??= cluster.ownedBy(ours)), hasProofOfLife: () => false })
@@ -82,7 +88,7 @@ test('ours starts: it answers for its addresses, and no others, before the other
   assert.ok(record.severalMs <= 10, `${record.severalMs} ms`)
 })
 
-test('the other one asks ours, which still reads the objects: it does not count on ours yet', async () => {
+test('a speaker that is still syncing its informers stays hidden from a legacy speaker that joins it', async () => {
   const { cluster, plain, ours, knowsOurs } = await beforeStart()
   const record = cluster.record(cluster.ips, 20)
   await cluster.awaited(plain.gossip.join([{ address: addressOf(0), port: RING_PORT }]))
@@ -95,7 +101,7 @@ test('the other one asks ours, which still reads the objects: it does not count 
   assert.ok(cluster.isOwnedOnce())
 })
 
-test('ours has no valid configuration: the other one keeps all addresses until it has', async () => {
+test('a legacy speaker keeps all addresses until the new speaker has a valid configuration', async () => {
   const { cluster, ours, knowsOurs } = await beforeStart()
   const metadata = { name: 'b', namespace: 'metallb-system', labels: {}, annotations: {} }
   const ad = { apiVersion: 'metallb.io/v1beta1', kind: 'L2Advertisement', metadata }
@@ -112,7 +118,7 @@ test('ours has no valid configuration: the other one keeps all addresses until i
   assert.ok(cluster.isOwnedOnce())
 })
 
-test('ours crashes and starts again: nobody counts on it before it answers', async () => {
+test('a speaker that restarts after a crash is not elected by a legacy speaker before it can announce', async () => {
   const [cluster] = await mixed(5)
   cluster.crash(cluster.node(0))
   await cluster.advance(1_000)
@@ -127,10 +133,10 @@ test('ours crashes and starts again: nobody counts on it before it answers', asy
 })
 
 for (const [whose, meta] of [
-  ["MetalLB's last speaker", ''],
-  ['a speaker of ours without a watch', '4d6201 01 0001 01'],
+  ['the last MetalLB speaker', ''],
+  ['a metallb-ts speaker without BFD', '4d6201 01 0001 01'],
 ] as const) {
-  test(`ours replaces ${whose} before its end is noticed: no address moves away and back`, async () => {
+  test(`no address moves when a speaker replaces ${whose} before its failure is detected`, async () => {
     const [cluster, plain] = await mixed(6, fromHex(meta))
     const theirs = cluster.ips.filter((ip) => plain.answers(ip))
     plain.halt()

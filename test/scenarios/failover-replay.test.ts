@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A host on the nodes' network that has no key of the ring, but has recorded what its members said, and sends it again in
- * their names. In simulated time.
+ * Tests replay attacks in simulated time: a host on the node network without the memberlist key records the members'
+ * packets and resends them from their addresses.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -11,12 +11,12 @@ import type { WireDatagram } from '../sim/network-host.ts'
 import { addressOf, RING_PORT, SpeakerCluster } from '../sim/speaker-node-cluster.ts'
 
 const KEY = { key: new Uint8Array(32).fill(7) }
-/** By then the ring has forgotten who died. */
+/** Time in milliseconds after which the memberlist has removed a dead member. */
 const FORGOTTEN_MS = 60_000
 const OTHER_PLACE = 3
 const WATCH_PORT = 7947
 
-/** What is said between members by UDP from now on, in order. */
+/** Captures all gossip datagrams sent between members from now on, in order. */
 function listen(cluster: SpeakerCluster): WireDatagram[] {
   const heard: WireDatagram[] = []
   cluster.network.onDatagram = (datagram) => {
@@ -26,14 +26,14 @@ function listen(cluster: SpeakerCluster): WireDatagram[] {
   return heard
 }
 
-/** Each once to each of these addresses, in the name of who said it. */
+/** Resends each captured datagram to each of the given addresses, spoofing its original source. */
 function sendAgain(cluster: SpeakerCluster, heard: readonly WireDatagram[], addresses: readonly string[]): void {
   for (const datagram of heard) {
     for (const address of addresses) cluster.network.forge({ ...datagram, to: { address, port: RING_PORT } })
   }
 }
 
-test('a node died a while ago, and all that it ever said is sent again: nobody takes it for alive', async () => {
+test('replaying all gossip of a long-dead node does not revive it', async () => {
   const cluster = new SpeakerCluster({ nodes: 3 })
   const heard = listen(cluster)
   await cluster.start([KEY, KEY, KEY])
@@ -51,7 +51,7 @@ test('a node died a while ago, and all that it ever said is sent again: nobody t
 })
 
 for (const seed of [5, 6, 7]) {
-  test(`all speakers restart, and one has a clock that is behind: its leave is sent again, and it protests within 2 s (${seed})`, async () => {
+  test(`a restarted speaker whose clock is behind refutes its replayed leave message within 2 s (seed ${seed})`, async () => {
     const cluster = await SpeakerCluster.of({ nodes: 3, seed }, KEY)
     const heard = listen(cluster)
     const before = cluster.node(2)
@@ -70,15 +70,21 @@ for (const seed of [5, 6, 7]) {
     sendAgain(cluster, leave, [addressOf(0), addressOf(1)])
     await cluster.advance(5000)
     assert.deepEqual([record.end().nobodyMs, cluster.ownedBy(again), cluster.notOwnedOnce()], [0, owned, []])
-    assert.ok(record.severalMs > 0 && record.severalMs <= 2100, `two answered for ${record.severalMs} ms`)
+    assert.ok(
+      record.severalMs > 0 && record.severalMs <= 2100,
+      `addresses had several owners for ${record.severalMs} ms`,
+    )
   })
 }
 
-/** As long as the member list needs for the dead, and 3 s in which a watch that says otherwise is still believed. */
+/**
+ * Time in milliseconds for memberlist to declare a member dead, plus 3 s in which a BFD session that is still Up
+ * overrides it.
+ */
 const LAST_WORD_MS = 11_000
 
 for (const nodes of [3, 10]) {
-  test(`of ${nodes} nodes one dies, and its watch packets come later and later: the member list has the last word`, async () => {
+  test(`memberlist declares one of ${nodes} nodes dead although an attacker keeps releasing its delayed BFD packets`, async () => {
     const cluster = await SpeakerCluster.of({ nodes, services: 30 }, KEY)
     const victim = cluster.ownerOf(cluster.ips[0] ?? '')
     const held = new Map<string, WireDatagram[]>()
@@ -104,11 +110,11 @@ for (const nodes of [3, 10]) {
     assert.equal(before.end().changes, 0)
     cluster.crash(victim)
     assert.ok(await cluster.ownedOnceWithin(LAST_WORD_MS))
-    assert.ok(packetsLeft > 10, 'its packets still come')
+    assert.ok(packetsLeft > 10, 'delayed BFD packets must still be arriving')
   })
 }
 
-/** Somebody who has an address passes on to another place whatever is said to him there, and the answers back. */
+/** Starts a TCP proxy that forwards every connection from one endpoint to another, and counts the connections. */
 async function relay(cluster: SpeakerCluster, at: SocketAddress, to: SocketAddress): Promise<{ passed: number }> {
   const network = cluster.network.host(at.address)
   const count = { passed: 0 }
@@ -127,7 +133,7 @@ function join(one: ByteStream, other: ByteStream): void {
   one.listen({ onData: (bytes) => other.write(bytes), onEnd: () => other.end(), onClose: () => other.destroy() })
 }
 
-test('a node has moved; who has its old address now tells it so, and lets it answer its own question: it keeps its name', async () => {
+test('a moved node keeps its name when an attacker at its old address replays its gossip and relays the conflict check back to it', async () => {
   const cluster = new SpeakerCluster({ nodes: 3 })
   const heard = listen(cluster)
   await cluster.start([KEY, KEY, KEY])
@@ -146,7 +152,7 @@ test('a node has moved; who has its old address now tells it so, and lets it ans
     sendAgain(cluster, said, [again.address])
     await cluster.advance(3000)
   }
-  assert.ok(relayed.passed > 0, 'it was asked')
+  assert.ok(relayed.passed > 0, 'the node must have contacted its old address')
   assert.deepEqual([cluster.said('nameInUse'), record.end().changes, cluster.ownedBy(again)], [0, 0, owned])
 })
 
@@ -154,7 +160,7 @@ for (const [clocks, behindMs, mostMs] of [
   ['right', 0, 0],
   ['an hour behind', 3_600_000, 1000],
 ] as const) {
-  test(`all that was ever said, of crashes and restarts, is sent again to all in any order; clocks are ${clocks}`, async (context) => {
+  test(`replaying all gossip about crashes and restarts in random order leaves the owners unchanged (clocks: ${clocks})`, async (context) => {
     const cluster = new SpeakerCluster({ nodes: 4 })
     const heard = listen(cluster)
     await cluster.start([KEY, KEY, KEY, KEY])
@@ -177,7 +183,7 @@ for (const [clocks, behindMs, mostMs] of [
     }
     await cluster.advance(5000)
     context.diagnostic(
-      `${said.length} packets; nobody for ${record.end().nobodyMs} ms, several for ${record.severalMs}`,
+      `${said.length} packets; unannounced for ${record.end().nobodyMs} ms, several owners for ${record.severalMs} ms`,
     )
     assert.ok(record.nobodyMs <= mostMs && record.severalMs <= mostMs)
     const after = cluster.ips.map((ip) => cluster.answering(ip))
@@ -185,7 +191,7 @@ for (const [clocks, behindMs, mostMs] of [
   })
 }
 
-test('a speaker has just begun, and hears of one that died before as if it lived: it is fooled once, for seconds', async (context) => {
+test('replayed gossip of a dead node misleads a freshly started speaker only once, for at most 8 s', async (context) => {
   const cluster = new SpeakerCluster({ nodes: 4 })
   const heard = listen(cluster)
   await cluster.start([KEY, KEY, KEY, KEY])
@@ -204,7 +210,7 @@ test('a speaker has just begun, and hears of one that died before as if it lived
     await cluster.advance(FORGOTTEN_MS)
     spans.push(record.end().nobodyMs)
   }
-  context.diagnostic(`nobody answered for ${spans.join(', ')} ms`)
+  context.diagnostic(`addresses were unannounced for ${spans.join(', ')} ms`)
   assert.ok((spans[0] ?? 0) <= 8000)
   assert.deepEqual(spans.slice(1), [0, 0])
 })

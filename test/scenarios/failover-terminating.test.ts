@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Whole speakers agree on whether ready endpoints come before terminating ones. In simulated time. */
+/** Tests in simulated time that all speakers agree on whether ready endpoints take precedence over terminating ones. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SpeakerCluster, serviceObjects } from '../sim/speaker-node-cluster.ts'
@@ -10,7 +10,10 @@ const IP = '10.20.0.1'
 const [FIRST = '', SECOND = ''] = ranking(NODES, IP)
 const TERMINATING = { ready: false, serving: true, terminating: true }
 
-/** Puts a Service with policy Local, whose endpoints on FIRST have these conditions, and whose endpoint on SECOND is ready. */
+/**
+ * Creates or updates a Service with policy Local. Its endpoints on FIRST have the given conditions, and its endpoint on
+ * SECOND is ready.
+ */
 function putService(
   cluster: SpeakerCluster,
   name: string,
@@ -32,7 +35,7 @@ async function assertAnswering(cluster: SpeakerCluster, node: string): Promise<v
   assert.deepEqual(cluster.answering(IP), [node])
 }
 
-test('a shared address leaves a terminating Pod, also if one Service has publishNotReadyAddresses', async () => {
+test('a shared address leaves a terminating Pod even if one Service has publishNotReadyAddresses', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 2, services: 0 })
   for (const name of ['tcp', 'udp']) putService(cluster, name, { ready: true })
   await assertAnswering(cluster, FIRST)
@@ -41,7 +44,7 @@ test('a shared address leaves a terminating Pod, also if one Service has publish
   await assertAnswering(cluster, SECOND)
 })
 
-test("the election is MetalLB's while one of its speakers is in the memberlist", async () => {
+test('ready endpoints are not preferred over terminating ones while a MetalLB speaker is in the memberlist', async () => {
   const cluster = new SpeakerCluster({ nodes: 3, services: 0 })
   await cluster.start([{}, {}])
   const metallb = await PlainMember.join(cluster, 2, new Uint8Array())

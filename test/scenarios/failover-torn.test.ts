@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The port of the member list is closed between two nodes, and that of the watch is open. In simulated time. */
+/** Tests two nodes between which the gossip port is blocked while the BFD port is open, in simulated time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { tornFindings } from '../../src/programs/speaker/node/torn-ring.ts'
 import type { SpeakerNode } from '../sim/speaker-node.ts'
 import { RING_PORT, SpeakerCluster } from '../sim/speaker-node-cluster.ts'
 
-/** The watch needs four intervals of 100 ms. */
+/** Time in milliseconds allowed for a failover. BFD needs four intervals of 100 ms. */
 const FAILOVER_MS = 450
 
 function findingsOf({ name, membership }: SpeakerNode): string {
@@ -14,7 +14,7 @@ function findingsOf({ name, membership }: SpeakerNode): string {
   return found.map(({ code, message }) => `${code}: ${message}`).join('\n')
 }
 
-/** The port is closed between the first two nodes, and both have said so. */
+/** Blocks the gossip port between the first two nodes and waits until both report it. */
 async function relayed(nodes: number, seed = 1) {
   const cluster = await SpeakerCluster.of({ nodes, seed, services: 12 })
   const ends = [cluster.node(0), cluster.node(1)] as const
@@ -24,7 +24,7 @@ async function relayed(nodes: number, seed = 1) {
   return { cluster, ends, toldMs: cluster.clock.monotonicMs() - closedMs }
 }
 
-/** Then the third node has died, a while ago. */
+/** Blocks the gossip port between two of three nodes, crashes the third node that relayed for them, and waits 15 s. */
 async function torn() {
   const { cluster, ends } = await relayed(3)
   cluster.crash(cluster.node(2))
@@ -34,9 +34,9 @@ async function torn() {
 }
 
 for (const seed of [1, 2]) {
-  test(`a third node relays: both ends say so within 8 s; it dies: one owner stays (${seed})`, async (context) => {
+  test(`a blocked gossip port is reported within 8 s, and no address has two owners after the relaying node dies (seed ${seed})`, async (context) => {
     const { cluster, ends, toldMs } = await relayed(3, seed)
-    context.diagnostic(`told after ${Math.round(toldMs)} ms`)
+    context.diagnostic(`reported after ${Math.round(toldMs)} ms`)
     assert.ok(toldMs <= 8000)
     for (const end of ends) {
       assert.match(
@@ -59,7 +59,7 @@ for (const seed of [1, 2]) {
   })
 }
 
-test('in a ring of five both ends say so within two rounds of probes, and no longer when the port is open', async () => {
+test('among five nodes, a blocked gossip port is reported within two probe rounds and cleared when it opens', async () => {
   const { cluster, ends, toldMs } = await relayed(5)
   assert.ok(toldMs <= 12_000, `${toldMs} ms`)
   assert.match(findingsOf(ends[0]), /only through node2, node3 and node4: open port 7946/)
@@ -67,14 +67,14 @@ test('in a ring of five both ends say so within two rounds of probes, and no lon
   assert.ok(await cluster.until(() => cluster.nodes.every((node) => findingsOf(node) === ''), 20_000))
 })
 
-test('a tenth of all packets is lost for a minute: no port counts as closed', async () => {
+test('10 % packet loss for a minute is not reported as a blocked gossip port', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 3 })
   cluster.network.setLoss('*', '*', 0.1)
   await cluster.advance(60_000)
   assert.equal(cluster.said('speakerRelayed') + cluster.said('ringTorn'), 0)
 })
 
-test('only UDP is closed: the two need no relay', async () => {
+test('two nodes fall back to TCP pings without a relay when only the UDP gossip port is blocked', async () => {
   const cluster = await SpeakerCluster.of({ nodes: 3 })
   const [one, other] = [cluster.node(0), cluster.node(1)]
   cluster.network.onDatagram = ({ from, to }) =>
@@ -84,30 +84,30 @@ test('only UDP is closed: the two need no relay', async () => {
   assert.deepEqual([seen?.detour, cluster.said('speakerRelayed')], [{ way: 'tcp' }, 0])
 })
 
-test('a node of a torn ring dies: the other node takes over as fast as ever', async () => {
+test('with the gossip port blocked, a crash still fails over within 450 ms', async () => {
   const { cluster, ends } = await torn()
   cluster.crash(ends[0])
   assert.ok(await cluster.ownedOnceWithin(FAILOVER_MS))
 })
 
-test('the main thread of a speaker in a torn ring hangs: the other node takes over within 3 s', async () => {
+test('with the gossip port blocked, an event-loop stall fails over within 3 s', async () => {
   const { cluster, ends } = await torn()
   cluster.hang(ends[0])
   await cluster.advance(3000)
   assert.deepEqual(cluster.ownedBy(ends[1]), cluster.ips)
 })
 
-test('a speaker of a torn ring stops: the other speaker takes over within 2 s', async () => {
+test('with the gossip port blocked, a graceful shutdown fails over within 2 s', async () => {
   const { cluster, ends } = await torn()
   const record = cluster.record()
   await cluster.terminate(ends[0])
   await cluster.advance(5000)
-  // The other speaker has not heard of the leave, so its lookout first asks the link until nobody answers.
+  // The peer did not receive the leave message, so its split-brain guard first probes until no host replies.
   assert.ok(record.end().nobodyMs <= 2000)
   assert.deepEqual(cluster.notOwnedOnce(), [])
 })
 
-test('a node of a torn ring is drained, which the other cannot hear: no address is without an owner', async () => {
+test('with the gossip port blocked, a drain leaves no address unannounced and completes when the port opens', async () => {
   const { cluster } = await torn()
   const record = cluster.record(cluster.ips, 20)
   cluster.drain(0)
@@ -118,7 +118,7 @@ test('a node of a torn ring is drained, which the other cannot hear: no address 
   assert.deepEqual(cluster.notOwnedOnce(), [])
 })
 
-test('a node is drained just after the relay has died: the other node answers for all addresses in the end', async () => {
+test('with the gossip port blocked, the peer announces all addresses of a node drained just after the relaying node died', async () => {
   const { cluster, ends } = await relayed(3)
   cluster.crash(cluster.node(2))
   await cluster.advance(1000)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A node whose responder cannot use the advertised interface is no candidate in the Layer 2 election. In simulated time. */
+/**
+ * Tests in simulated time that a node whose responder cannot use the advertised interface is not a candidate in the
+ * Layer 2 election.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type LinkSketch, SpeakerCluster } from '../sim/speaker-node-cluster.ts'
@@ -22,9 +25,9 @@ const CASES: readonly Readonly<{ name: string; interfaces: string[]; links: Link
   { name: 'its only interface', interfaces: [], links: [{ name: 'eth0', noArp: true }], logs: /eth0 has .*NOARP/ },
 ]
 for (const { name, interfaces, links, logs } of CASES) {
-  test(`the election skips a node that cannot answer on ${name}, until it can`, async () => {
+  test(`the Layer 2 election skips a node that cannot reply to ARP on ${name}, until it can`, async () => {
     const cluster = await SpeakerCluster.of({ nodes: 3, services: 12, interfaces })
-    // No node is in the network of the pool, so only the interface decides.
+    // No node is in the pool's subnet, so only the interface affects the election.
     cluster.plug(cluster.node(0), links)
     await cluster.advance(20)
     assertElectedAmong(cluster, NODES.slice(1))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the ring says of nodes that fail, and of those that do not: at memberlist's LAN settings, in simulated time. */
+/**
+ * Tests the memberlist failure detector with failed and healthy nodes, using memberlist's LAN settings in simulated
+ * time.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Node, Ring } from './gossip-ring.ts'
@@ -14,31 +17,33 @@ function isDeadAtAll(ring: Ring, node: Node): boolean {
   return without(ring, node).every((other) => ring.stateAt(other, node) === 'dead')
 }
 
-// A probe of it begins within two rounds, fails after an interval; then it is a suspect for 4 × max(1, log10 n) intervals.
+// A probe of the node starts within two rounds and fails after one interval. The node is then suspect for 4 × max(1,
+// log10 n) intervals.
 for (const [nodes, withinMs] of [
   [2, 7_000],
   [3, 9_000],
   [5, 15_000],
   [20, 20_000],
 ] as const) {
-  test(`a crash of one of ${nodes} nodes is known to all others within ${withinMs / 1000} s, and nobody else is blamed`, async () => {
+  test(`memberlist declares a crashed node of ${nodes} dead everywhere within ${withinMs / 1000} s, without false positives`, async () => {
     const ring = await Ring.of(nodes, { seed: nodes })
     await ring.clock.advance(3_000)
     const victim = ring.node(1)
     ring.crash(victim)
     const crashedMs = ring.clock.monotonicMs()
     assert.ok(await ring.clock.runUntil(() => isDeadAtAll(ring, victim), withinMs))
-    assert.ok(ring.clock.monotonicMs() - crashedMs >= 4_000, 'it had its time to protest')
+    assert.ok(ring.clock.monotonicMs() - crashedMs >= 4_000, 'the node must get the full suspicion timeout to refute')
     await ring.clock.advance(90_000)
     const blamed = new Set(ring.nodes.flatMap(({ changes }) => changes.map(({ seen, state }) => `${seen} ${state}`)))
     const bad = [...blamed].filter((change) => !change.endsWith('alive')).toSorted()
     assert.deepEqual(bad, ['node1 dead', 'node1 suspect'])
-    for (const node of without(ring, victim)) assert.equal(ring.stateAt(node, victim), undefined, 'it is forgotten')
+    for (const node of without(ring, victim))
+      assert.equal(ring.stateAt(node, victim), undefined, 'the dead node must eventually be removed')
     ring.close()
   })
 }
 
-test('a node that restarts at once under its name is back within a second, although the others still expect its old life', async () => {
+test('a node that restarts immediately under the same name rejoins memberlist within a second despite its stale entry', async () => {
   const ring = await Ring.of(5)
   ring.node(3).gossip.setMeta(Buffer.from('of its first life'))
   await ring.clock.advance(3_000)
@@ -56,7 +61,7 @@ test('a node that restarts at once under its name is back within a second, altho
 })
 
 for (const stoppedMs of [300, 1_500, 3_000]) {
-  test(`a process stopped for ${stoppedMs} ms is not called dead, and accuses nobody`, async () => {
+  test(`a member suspended for ${stoppedMs} ms is not declared dead and suspects no other member`, async () => {
     const ring = await Ring.of(5, { seed: stoppedMs })
     await ring.clock.advance(5_000)
     const stopped = ring.node(2)
@@ -74,7 +79,7 @@ for (const stoppedMs of [300, 1_500, 3_000]) {
   })
 }
 
-test('a process stopped for 20 s is dead for the others, accuses nobody when it goes on, and is back at once', async () => {
+test('a member suspended for 20 s is declared dead, then rejoins immediately and suspects no other member', async () => {
   const ring = await Ring.of(5)
   await ring.clock.advance(5_000)
   const stopped = ring.node(2)
@@ -83,14 +88,14 @@ test('a process stopped for 20 s is dead for the others, accuses nobody when it 
   await ring.clock.advance(10_000)
   ring.goOn(stopped)
   const wokenMs = ring.clock.monotonicMs()
-  // It finds the accusation among what waits for it, and refutes it to everybody.
+  // The resumed node finds the dead message in its socket buffer and refutes it to all members.
   assert.ok(await ring.clock.runUntil(() => ring.isWhole(), 100))
   await ring.clock.advance(60_000)
   assert.deepEqual([ring.told('suspect', wokenMs), ring.told('dead', wokenMs)], [[], []])
   ring.close()
 })
 
-test('stopped again and again while answers are on their way, it accuses nobody', async () => {
+test('a member that is suspended repeatedly while acks are in flight suspects no other member', async () => {
   const ring = await Ring.of(4)
   ring.network.setDelayMs('*', '*', 100)
   const stopped = ring.node(2)
@@ -107,7 +112,7 @@ test('stopped again and again while answers are on their way, it accuses nobody'
   ring.close()
 })
 
-test('a process that was stopped while it suspected another gives that one its time again', async () => {
+test('a member that is suspended while it suspects another restarts the suspicion timeout on resuming', async () => {
   const ring = await Ring.of(3)
   await ring.clock.advance(5_000)
   const [judge, suspect] = [ring.node(0), ring.node(1)]
@@ -127,10 +132,10 @@ test('a process that was stopped while it suspected another gives that one its t
 })
 
 for (const cutMs of [8_000, 20_000, 120_000]) {
-  test(`halves that were apart for ${cutMs / 1000} s are one ring at once after all join those they miss`, async () => {
+  test(`memberlist halves merge immediately after a partition of ${cutMs / 1000} s when all nodes rejoin the missing members`, async () => {
     const ring = await halvesApart(cutMs)
     const [left, right] = [ring.nodes.slice(0, 3), ring.nodes.slice(3)]
-    // As the speaker does every minute.
+    // The speaker performs this rejoin every minute.
     const joins = left.map(({ gossip }) => gossip.join(right.map(({ address }) => ({ address, port: PORT }))))
     assert.deepEqual(await ring.awaited(Promise.all(joins)), [3, 3, 3])
     assert.ok(await ring.clock.runUntil(() => ring.isWhole(), 100))
@@ -138,14 +143,14 @@ for (const cutMs of [8_000, 20_000, 120_000]) {
   })
 }
 
-test('one member that joins across makes two halves one ring again: what gossip misses the next exchanges bring', async () => {
+test('a single join across a healed partition merges both memberlist halves through gossip and push/pull', async () => {
   const ring = await halvesApart(120_000)
   await ring.awaited(ring.node(0).gossip.join([{ address: ring.node(5).address, port: PORT }]))
   assert.ok(await ring.clock.runUntil(() => ring.isWhole(), 90_000))
   await staysWhole(ring)
 })
 
-/** Six nodes that were two rings for that long, and can talk again. */
+/** Starts six nodes, partitions them into halves for `cutMs`, and heals the partition. */
 async function halvesApart(cutMs: number): Promise<Ring> {
   const ring = await Ring.of(6)
   await ring.clock.advance(5_000)
@@ -153,7 +158,7 @@ async function halvesApart(cutMs: number): Promise<Ring> {
   const [left = [], right = []] = halves.map((half) => half.map(({ address }) => address))
   ring.network.partition(left, right)
   await ring.clock.advance(cutMs)
-  for (const half of halves) assert.ok(ring.isWhole(half), 'a half keeps together')
+  for (const half of halves) assert.ok(ring.isWhole(half), 'each half must stay converged')
   ring.network.heal()
   return ring
 }
@@ -166,7 +171,7 @@ async function staysWhole(ring: Ring): Promise<void> {
   ring.close()
 }
 
-test('two that cannot talk at all to each other: others ping for them, and nobody is even suspected', async () => {
+test('indirect pings prevent any suspicion between two members that cannot reach each other', async () => {
   const ring = await Ring.of(5)
   ring.network.partition([ring.node(1).address], [ring.node(2).address])
   await ring.clock.advance(300_000)
@@ -178,7 +183,7 @@ test('two that cannot talk at all to each other: others ping for them, and nobod
   ring.close()
 })
 
-test('where a firewall drops all datagrams of a node, TCP shows that it lives', async () => {
+test('the TCP fallback ping keeps a member alive when a firewall drops all its UDP packets', async () => {
   const ring = new Ring()
   for (const isMute of [false, true]) await ring.add({ isMute })
   await ring.joinAll()
@@ -190,7 +195,7 @@ test('where a firewall drops all datagrams of a node, TCP shows that it lives', 
   ring.close()
 })
 
-test('one direction between two nodes lost: the others vouch for both, nobody is called dead', async () => {
+test('one-way packet loss between two members causes no dead declaration', async () => {
   const ring = await Ring.of(5)
   ring.network.setLoss(ring.node(1).address, ring.node(2).address, 1)
   await ring.clock.advance(300_000)
@@ -198,7 +203,7 @@ test('one direction between two nodes lost: the others vouch for both, nobody is
   ring.close()
 })
 
-test('a node that hears nobody but is heard is dead for the others, and calls nobody dead that it hears of', async () => {
+test('a member that can send but not receive is declared dead, and the other members stay alive', async () => {
   const ring = await Ring.of(5)
   await ring.clock.advance(5_000)
   const deaf = ring.node(2)
@@ -206,11 +211,11 @@ test('a node that hears nobody but is heard is dead for the others, and calls no
   assert.ok(await ring.clock.runUntil(() => isDeadAtAll(ring, deaf), 30_000))
   await ring.clock.advance(20_000)
   const others = without(ring, deaf)
-  assert.ok(ring.isWhole(others), 'what the deaf one says of the others they refute')
+  assert.ok(ring.isWhole(others), 'the other members must refute the suspect messages of the node that cannot receive')
   ring.close()
 })
 
-test('30 % loss for 10 minutes: whoever is called dead without being it is back within 2 s', async (context) => {
+test('under 30 % packet loss for 10 minutes, a member falsely declared dead is alive again within 2 s', async (context) => {
   let deaths = 0
   for (const [nodes, seed] of [
     [5, 1],
@@ -226,26 +231,26 @@ test('30 % loss for 10 minutes: whoever is called dead without being it is back 
         if (state !== 'dead') continue
         deaths++
         const back = changes.slice(index).find((change) => change.seen === seen && change.state === 'alive')
-        assert.ok(back && back.atMs - atMs < 2_000, `${seen} is not back`)
+        assert.ok(back && back.atMs - atMs < 2_000, `${seen} did not become alive again within 2 s`)
       }
     }
     ring.close()
   }
-  context.diagnostic(`${deaths} false deaths, each as one node saw it, in 40 minutes of four rings`)
+  context.diagnostic(`${deaths} false dead declarations, counted per observer, in 40 minutes over four clusters`)
   assert.ok(deaths <= 8)
 })
 
-test('30 % loss for 10 minutes: who is watched more closely is never called dead', async () => {
+test('under 30 % packet loss for 10 minutes, a member with external proof of life is never declared dead', async () => {
   const ring = await Ring.of(5, { seed: 4 })
   for (const { provenAlive } of ring.nodes) for (const { name } of ring.nodes) provenAlive.add(name)
   ring.network.setLoss('*', '*', 0.3)
   await ring.clock.advance(600_000)
   assert.deepEqual(ring.told('dead'), [])
-  assert.ok(ring.told('suspect').length > 0, 'it was suspected')
+  assert.ok(ring.told('suspect').length > 0, 'the packet loss must have caused suspicions')
   ring.close()
 })
 
-test('10 % loss for 10 minutes: nobody is called dead', async () => {
+test('under 10 % packet loss for 10 minutes, no member is declared dead', async () => {
   const ring = await Ring.of(5, { seed: 5 })
   ring.network.setLoss('*', '*', 0.1)
   await ring.clock.advance(600_000)
@@ -253,7 +258,7 @@ test('10 % loss for 10 minutes: nobody is called dead', async () => {
   ring.close()
 })
 
-test('the clock on the wall jumps a year to and fro: nobody notices', async () => {
+test('wall clock steps of a year in either direction do not affect the memberlist', async () => {
   const ring = await Ring.of(3)
   for (const byMs of [31_536_000_000, -63_072_000_000, 31_536_000_000]) {
     ring.clock.stepWall(byMs)

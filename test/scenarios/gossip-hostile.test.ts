@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Somebody who can send to an unencrypted ring whatever he wants: what he cannot do. In simulated time. */
+/**
+ * Tests the limits of what an attacker who can send arbitrary packets can do to a memberlist, in simulated time. The
+ * memberlist is unencrypted unless a test sets a key.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeMessage } from '../../src/gossip/codec.ts'
@@ -17,7 +20,7 @@ const BARE: Envelope = { key: null, label: '', compress: true, verifyIncoming: f
 const NOTHING = new Uint8Array(0)
 const OWN = Uint8Array.of(10, 66, 6, 6)
 
-/** A host that belongs to no ring, and what it has received. */
+/** A host that is not a member. It sends arbitrary packets and counts those that it receives. */
 class Intruder {
   readonly network: Network
   readonly #datagrams: Datagrams
@@ -76,7 +79,7 @@ const SAMPLES: readonly GossipMessage[] = [
   { type: 'user', bytes: Buffer.from('anything') },
 ]
 
-/** Connections of one host to a node; `over` counts those that the node has ended. */
+/** Opens idle TCP connections from the attacker to a node. `closed` counts those that the node has closed. */
 async function hold(ring: Ring, intruder: Intruder, { to, count }: { to: Node; count: number }) {
   const held = { streams: [] as ByteStream[], over: 0 }
   held.streams = await ring.awaited(Promise.all(Array.from({ length: count }, () => intruder.connect(to))))
@@ -91,7 +94,7 @@ function mutated(bytes: Uint8Array, random: () => number): Uint8Array {
   return random() < 0.3 ? out.subarray(0, Math.floor(random() * out.length)) : out
 }
 
-test('20,000 datagrams and 500 streams with changed bytes: nothing breaks, and the ring is whole once it is over', async () => {
+test('memberlist survives 20,000 corrupted datagrams and 500 corrupted streams, and converges afterwards', async () => {
   const ring = await Ring.of(3)
   const intruder = await Intruder.into(ring)
   const random = randomFrom(99)
@@ -114,17 +117,17 @@ test('20,000 datagrams and 500 streams with changed bytes: nothing breaks, and t
   await ring.clock.advance(120_000)
   assert.ok(ring.isWhole())
   const drops = ring.nodes.flatMap(({ gossip }) => Object.values(gossip.counters().drops))
-  assert.ok(drops.reduce((sum, count) => sum + count, 0) > 5_000, 'they are counted')
+  assert.ok(drops.reduce((sum, count) => sum + count, 0) > 5_000, 'dropped packets must be counted')
   ring.close()
 })
 
-test('members that do not exist fill the table to its bound, in a push/pull or one by one; they die and are forgotten', async () => {
+test('fake members from push/pull or alive messages cannot grow the member table beyond its limit', async () => {
   const ring = await Ring.of(2)
   const intruder = await Intruder.into(ring)
   const [first] = ring.nodes
   assert.ok(first)
   const told: number[] = []
-  // The more it knows, the more it lets itself be told.
+  // The accepted push/pull size grows with the number of known members.
   for (const count of [9_000, 3_000, 9_000]) {
     const stream = await ring.awaited(intruder.connect(first))
     stream.listen({ onData() {}, onEnd() {}, onClose() {} })
@@ -144,7 +147,7 @@ test('members that do not exist fill the table to its bound, in a push/pull or o
   ring.close()
 })
 
-test('more news at once than may wait are dropped, and none of them keeps a ping from being answered', async () => {
+test('memberlist still acks a ping while a flood of suspect messages overflows its queue', async () => {
   const ring = await Ring.of(2)
   const intruder = await Intruder.into(ring)
   const before = intruder.packets
@@ -156,7 +159,7 @@ test('more news at once than may wait are dropped, and none of them keeps a ping
   ring.close()
 })
 
-test('whoever accuses a member again and again makes it refute, but not flood the ring', async () => {
+test('a member refutes a flood of suspect messages without amplifying it', async () => {
   const ring = await Ring.of(30)
   const intruder = await Intruder.into(ring)
   const victim = ring.node(4)
@@ -166,13 +169,13 @@ test('whoever accuses a member again and again makes it refute, but not flood th
     await ring.clock.advance(5)
   }
   const sent = ring.network.statistics(victim.address).datagrams - before
-  assert.ok(sent < 2_048 + 11 * (512 + 60), `${sent} datagrams for 2,000 lies`)
+  assert.ok(sent < 2_048 + 11 * (512 + 60), `${sent} datagrams sent for 2,000 forged messages`)
   await ring.clock.advance(10_000)
   assert.ok(ring.isWhole())
   ring.close()
 })
 
-test('an accusation with the last of all incarnations cannot be refuted: the victim stays a suspect that answers, and is not dead', async () => {
+test('a member suspected with the maximum incarnation cannot refute, but is not declared dead while it acks', async () => {
   const ring = await Ring.of(3)
   const intruder = await Intruder.into(ring)
   const victim = ring.node(1)
@@ -187,10 +190,10 @@ test('an accusation with the last of all incarnations cannot be refuted: the vic
   ring.close()
 })
 
-test('a ping and a request for one are answered one to one, whoever asks', async () => {
+test("memberlist replies to a non-member's ping with one small ack, and ignores pings for another node", async () => {
   const ring = await Ring.of(2)
   const intruder = await Intruder.into(ring)
-  // News are waiting to be told; a stranger is not the one to hear them.
+  // A broadcast is queued, and it must not be piggybacked on an ack to a non-member.
   ring.node(0).gossip.setMeta(Buffer.from('x'.repeat(500)))
   for (let sequence = 0; sequence < 100; sequence++) {
     intruder.say(ring.node(0), { type: 'ping', sequence, node: 'node0', ...source })
@@ -205,7 +208,7 @@ test('a ping and a request for one are answered one to one, whoever asks', async
   ring.close()
 })
 
-test('streams: no more than 256 at a time, no more than 128 answers at a time, none longer than the timeout', async () => {
+test('memberlist limits inbound streams to 256, concurrent push/pull replies to 128, and closes all at the timeout', async () => {
   const ring = await Ring.of(2)
   const intruder = await Intruder.into(ring)
   const state = { open: 0, answered: 0, over: 0 }
@@ -225,7 +228,7 @@ test('streams: no more than 256 at a time, no more than 128 answers at a time, n
   assert.equal(state.open - state.over, 256)
   for (const stream of streams) stream.write(sealStream(encodeMessage(pushPull(1)), BARE))
   await ring.clock.advance(100)
-  assert.ok(state.answered <= 128, `${state.answered} answers`)
+  assert.ok(state.answered <= 128, `${state.answered} replies`)
   assert.ok(state.answered > 100)
   await ring.clock.advance(11_000)
   assert.equal(state.over, 300)
@@ -233,12 +236,13 @@ test('streams: no more than 256 at a time, no more than 128 answers at a time, n
   ring.close()
 })
 
-test('streams: of messages that are not all there yet no more than 2 MiB are kept, however many bring them', async () => {
+test('memberlist buffers at most 2 MiB of incomplete stream messages across all connections', async () => {
   const ring = await Ring.of(2)
   const intruder = await Intruder.into(ring)
   const held = await hold(ring, intruder, { to: ring.node(0), count: 40 })
   const begun = Buffer.alloc(150_000)
-  Buffer.from([6, 0x83]).copy(begun) // push/pull, and a map of three whose first key is a text that goes on
+  // A push/pull message with a three-entry map whose first key is an incomplete string.
+  Buffer.from([6, 0x83]).copy(begun)
   Buffer.from([0xdb, 0, 3, 0, 0]).copy(begun, 2)
   for (const stream of held.streams) stream.write(begun)
   await ring.clock.advance(500)
@@ -252,7 +256,7 @@ test('streams: of messages that are not all there yet no more than 2 MiB are kep
 
 const KEY = new Uint8Array(32).fill(7)
 
-test('with a key: 300 idle connections of a stranger to every member keep nobody from joining, and end soon', async () => {
+test('with encryption, 300 idle unauthenticated connections per member do not block a join and are closed quickly', async () => {
   const ring = await Ring.of(3, { key: KEY })
   const intruder = await Intruder.into(ring)
   const held = await Promise.all(ring.nodes.map((to) => hold(ring, intruder, { to, count: 300 })))
@@ -267,7 +271,7 @@ test('with a key: 300 idle connections of a stranger to every member keep nobody
   ring.close()
 })
 
-test('with a key: a frame longer than the ring has need of ends at its header', async () => {
+test('with encryption, an oversized stream frame is rejected as soon as its header arrives', async () => {
   const ring = await Ring.of(3, { key: KEY })
   const intruder = await Intruder.into(ring)
   const held = await hold(ring, intruder, { to: ring.node(0), count: 1 })
@@ -279,25 +283,25 @@ test('with a key: a frame longer than the ring has need of ends at its header', 
   ring.close()
 })
 
-test('with a key: begun frames of a stranger keep no member from telling all it knows', async () => {
+test("with encryption, incomplete frames from an unauthenticated client do not block a member's push/pull", async () => {
   const ring = await Ring.of(3, { key: KEY, meta: new Uint8Array(512).map((_, i) => i * 37) })
   const intruder = await Intruder.into(ring)
   const held = await hold(ring, intruder, { to: ring.node(0), count: 250 })
   const begun = Buffer.alloc(100_000, 1)
-  begun.writeUIntBE(0x0a_00_02_00_00, 0, 5) // of 128 KiB
+  begun.writeUIntBE(0x0a_00_02_00_00, 0, 5) // The header declares a length of 128 KiB.
   for (const stream of held.streams) stream.write(begun)
   await ring.clock.advance(200)
-  assert.ok(held.over > 200, `${held.over} of 250 are over`)
+  assert.ok(held.over > 200, `${held.over} of 250 connections were closed`)
   assert.equal(await ring.awaited(ring.node(1).gossip.join([{ address: ring.node(0).address, port: PORT }])), 1)
   ring.close()
 })
 
-test('with a key: connections that say a byte every 20 ms, from the address of a Node, keep no member from telling all it knows', async () => {
+test("with encryption, slow connections from a Node's address that send a byte every 20 ms do not block push/pull", async () => {
   const ring = await Ring.of(3, { key: KEY, hosts: () => new Set([ADDRESS]) })
   const intruder = await Intruder.into(ring)
   const held = await hold(ring, intruder, { to: ring.node(0), count: 300 })
   const frame = Buffer.alloc(10_000, 1)
-  frame.writeUIntBE(0x0a_00_02_00_00, 0, 5) // of 128 KiB
+  frame.writeUIntBE(0x0a_00_02_00_00, 0, 5) // The header declares a length of 128 KiB.
   for (let at = 0; at < 400; at++) {
     for (const stream of held.streams) stream.write(frame.subarray(at, at + 1))
     await ring.clock.advance(20)
@@ -306,17 +310,17 @@ test('with a key: connections that say a byte every 20 ms, from the address of a
       assert.equal(await ring.awaited(ring.node(1).gossip.join([to])), 1)
     }
   }
-  assert.ok(held.over < 300, 'they are there all the time')
+  assert.ok(held.over < 300, 'slow connections must stay open during the test')
   await ring.clock.advance(3_000)
-  assert.equal(held.over, 300, 'none has more than 10 s')
+  assert.equal(held.over, 300, 'no connection may stay open longer than 10 s')
   ring.close()
 })
 
 for (const [who, hosts, answered] of [
-  ['a host of ours', new Set([ADDRESS]), true],
-  ['another stranger', new Set<string>(), false],
+  ['a cluster node', new Set([ADDRESS]), true],
+  ['an external host', new Set<string>(), false],
 ] as const) {
-  test(`with a key: while strangers come from 300 addresses, ${who} ${answered ? 'can' : 'cannot'} take its time`, async () => {
+  test(`with encryption and connections from 300 external addresses, ${who} ${answered ? 'can' : 'cannot'} complete a slow push/pull`, async () => {
     const ring = await Ring.of(2, { key: KEY, hosts: () => hosts })
     const to = { address: ring.node(0).address, port: PORT }
     const slow = await ring.awaited((await Intruder.into(ring)).connect(ring.node(0)))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who becomes a member of the ring and who does not, in simulated time. */
+/** Tests which nodes can join a memberlist, in simulated time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { lanBut, type Node, Ring } from './gossip-ring.ts'
@@ -11,7 +11,7 @@ function peerOf(node: Node): { address: string; port: number } {
   return { address: node.address, port: PORT }
 }
 
-test('50 nodes that join one at the same moment all know each other within 5 s', async () => {
+test('50 nodes that join the same seed simultaneously converge within 5 s', async () => {
   const ring = new Ring(3)
   for (let i = 0; i < 50; i++) await ring.add({ meta: Buffer.from(`of ${i}`) })
   const startMs = ring.clock.monotonicMs()
@@ -21,7 +21,7 @@ test('50 nodes that join one at the same moment all know each other within 5 s',
   assert.equal(Buffer.from(members.find(({ name }) => name === 'node17')?.meta ?? []).toString(), 'of 17')
   assert.deepEqual([ring.told('suspect'), ring.told('dead')], [[], []])
 
-  // One of them restarts, and has no news but itself.
+  // A restarted node queues a broadcast only about itself.
   ring.crash(ring.node(7))
   const { gossip } = await ring.add({}, 7)
   await ring.awaited(gossip.join([peerOf(ring.node(0))]))
@@ -29,7 +29,7 @@ test('50 nodes that join one at the same moment all know each other within 5 s',
   ring.close()
 })
 
-test('join tells how many answered, tries all at the same time, and leaves itself out', async () => {
+test('join contacts all seeds concurrently, skips the local node and returns the number that replied', async () => {
   const ring = new Ring()
   for (let i = 0; i < 3; i++) await ring.add()
   const silent = { address: '10.9.9.9', port: PORT }
@@ -37,17 +37,17 @@ test('join tells how many answered, tries all at the same time, and leaves itsel
   const peers = [silent, ...ring.nodes.map(peerOf), silent, { address: '10.0.0.2', port: 1 }]
   const joined = await ring.awaited(ring.node(0).gossip.join(peers))
   assert.equal(joined, 2)
-  assert.ok(ring.clock.monotonicMs() - startMs <= 10_001, 'no longer than one that does not answer')
+  assert.ok(ring.clock.monotonicMs() - startMs <= 10_001, 'join must take no longer than one connection timeout')
   assert.equal(await ring.awaited(ring.node(0).gossip.join([])), 0)
   ring.close()
 })
 
 for (const [what, theirs] of [
-  ['another key', { key: new Uint8Array(32).fill(8) }],
+  ['a different key', { key: new Uint8Array(32).fill(8) }],
   ['no key', { key: null }],
-  ['another label', { key: KEY, label: 'other' }],
+  ['a different label', { key: KEY, label: 'other' }],
 ] as const) {
-  test(`${what}: neither joins the other, whoever begins`, async () => {
+  test(`a node with ${what} can neither join the memberlist nor be joined by it`, async () => {
     const ring = await Ring.of(2, { key: KEY })
     const stranger = await ring.add(theirs)
     assert.equal(await ring.awaited(stranger.gossip.join([peerOf(ring.node(0))])), 0)
@@ -58,19 +58,19 @@ for (const [what, theirs] of [
     const dropped = ring.nodes.flatMap(({ gossip }) => Object.values(gossip.counters().drops))
     assert.ok(
       dropped.some((drops) => drops > 0),
-      'it is counted',
+      'the rejected messages must be counted',
     )
     ring.close()
   })
 }
 
-test('with the same key and label they do', async () => {
+test('nodes with the same key and label form one memberlist', async () => {
   const ring = await Ring.of(3, { key: KEY, label: 'metallb' })
   assert.ok(ring.isWhole())
   ring.close()
 })
 
-test('members without compression and with it are one ring', async () => {
+test('members with and without compression form one memberlist', async () => {
   const ring = await Ring.of(2, { key: KEY })
   const plain = await ring.add({ key: KEY, config: lanBut({ enableCompression: false }) })
   await ring.awaited(plain.gossip.join([peerOf(ring.node(0))]))
@@ -78,7 +78,7 @@ test('members without compression and with it are one ring', async () => {
   ring.close()
 })
 
-test('a member without metadata stands beside those that have some', async () => {
+test('a member without metadata can join members that have metadata', async () => {
   const ring = await Ring.of(2, { meta: Buffer.from('{"some":true}') })
   const bare = await ring.add({ meta: new Uint8Array(0) })
   await ring.awaited(bare.gossip.join([peerOf(ring.node(0))]))
@@ -91,7 +91,7 @@ test('a member without metadata stands beside those that have some', async () =>
   ring.close()
 })
 
-test('a second node with a name that is taken is not let in, and harms nobody', async () => {
+test('memberlist rejects a second node with a name in use and keeps the original member', async () => {
   const ring = await Ring.of(3)
   const address = '10.7.7.7'
   const twin = await ring.add({}, 3)
@@ -107,7 +107,7 @@ test('a second node with a name that is taken is not let in, and harms nobody', 
   ring.close()
 })
 
-test('ten nodes restart one after the other: nobody is ever called dead, each is missed only while it is away', async () => {
+test('a rolling restart of ten members causes no suspicion, and each is absent only while it is down', async () => {
   const ring = await Ring.of(10)
   await ring.clock.advance(2_000)
   for (let number = 0; number < 10; number++) {
@@ -119,7 +119,10 @@ test('ten nodes restart one after the other: nobody is ever called dead, each is
     await ring.clock.advance(2_000)
     const fresh = await ring.add({ meta: Buffer.from('new') }, number)
     assert.ok((await ring.awaited(fresh.gossip.join(others.map(peerOf)))) >= 8)
-    assert.ok(await ring.clock.runUntil(() => ring.isWhole(), 1_000), `${fresh.name} is back`)
+    assert.ok(
+      await ring.clock.runUntil(() => ring.isWhole(), 1_000),
+      `${fresh.name} must be alive again on all members`,
+    )
   }
   await ring.clock.advance(30_000)
   assert.ok(ring.isWhole())
@@ -127,7 +130,7 @@ test('ten nodes restart one after the other: nobody is ever called dead, each is
   ring.close()
 })
 
-test('a node that left and is back when some have forgotten it and some have not is taken back by all', async () => {
+test('a node that left can rejoin while only some members have removed its entry', async () => {
   for (const seed of [1, 2, 3, 4]) {
     const ring = await Ring.of(14, { seed })
     const old = ring.node(13)
@@ -138,7 +141,7 @@ test('a node that left and is back when some have forgotten it and some have not
     const forgetful = () => ring.nodes.filter((node) => node !== old && ring.stateAt(node, old) === undefined)
     assert.ok(await ring.clock.runUntil(() => forgetful().length >= 8, 60_000))
     const asked = forgetful().map(peerOf)
-    assert.ok(asked.length < 13, 'some know it still')
+    assert.ok(asked.length < 13, 'some members must still have the entry')
     const fresh = await ring.add({}, 13)
     await ring.awaited(fresh.gossip.join(asked))
     assert.ok(await ring.clock.runUntil(() => ring.isWhole(), 3_000), `seed ${seed}`)

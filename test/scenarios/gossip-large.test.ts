@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A ring of 1,000, and what one of 50 costs while nothing happens. In simulated time. */
+/**
+ * Tests large memberlists in simulated time: merging and failure detection with 1,000 or more members, and idle traffic
+ * with 50.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { addressBytes, MEMBERLIST_VERSIONS } from '../../src/gossip/member.ts'
 import type { GossipOptions } from '../../src/gossip/session.ts'
 import { addressOf, lanBut, Ring, randomFrom } from './gossip-ring.ts'
 
-/** Members that a node takes for alive; `metaBytes` of each that no compression makes shorter. */
+/** Builds alive members to preload into a node, each with `metaBytes` of incompressible metadata. */
 function invented(from: number, count: number, metaBytes = 0): NonNullable<GossipOptions['known']> {
   const random = randomFrom(from)
   return Array.from({ length: count }, (_, index) => ({
@@ -19,14 +22,17 @@ function invented(from: number, count: number, metaBytes = 0): NonNullable<Gossi
   }))
 }
 
-/** [name, members that either side knows before, whether it also knows of the hosts, with how much metadata each] */
+/**
+ * Case name, members that each side knows beforehand, whether the sides also know the cluster's host addresses, and
+ * metadata bytes per member.
+ */
 const MERGING: readonly (readonly [string, readonly [number, number], boolean, number])[] = [
-  ['two rings of 500 with the longest metadata', [500, 500], false, 512],
-  ['one that knows nobody, and a ring of 1,000 with usual metadata', [0, 1000], false, 80],
-  ['one that knows of 2,000 hosts, and a ring of 2,000 with the longest metadata', [0, 2000], true, 512],
+  ['two memberlists of 500 with maximum metadata', [500, 500], false, 512],
+  ['a new node and a memberlist of 1,000 with typical metadata', [0, 1000], false, 80],
+  ['a new node that knows 2,000 hosts and a memberlist of 2,000 with maximum metadata', [0, 2000], true, 512],
 ]
 for (const [name, counts, knowsHosts, metaBytes] of MERGING) {
-  test(`encrypted, ${name}: both know all after one exchange`, async () => {
+  test(`one encrypted push/pull merges ${name}`, async () => {
     const ring = new Ring()
     const total = counts[0] + counts[1]
     const hosts = new Set(Array.from({ length: total }, (_, number) => addressOf(number)))
@@ -41,9 +47,9 @@ for (const [name, counts, knowsHosts, metaBytes] of MERGING) {
   })
 }
 
-test('a crash among 1,000 members is known to all within 25 s, and nobody else is blamed', async () => {
+test('a crash among 1,000 members is detected by all within 25 s, without false positives', async () => {
   const ring = new Ring()
-  // They know each other from the start: how they come together is another story.
+  // The members are preloaded, because joining is tested elsewhere.
   const known = invented(0, 1000)
   const config = lanBut({ enableCompression: false })
   for (let number = 0; number < 1000; number++) await ring.add({ known, config })
@@ -59,7 +65,7 @@ test('a crash among 1,000 members is known to all within 25 s, and nobody else i
   ring.close()
 })
 
-test('at rest each of 50 members sends less than 20 kbit/s, encrypted and with 200 bytes of metadata', async (context) => {
+test('each of 50 idle members sends less than 20 kbit/s with encryption and 200 bytes of metadata', async (context) => {
   const ring = await Ring.of(50, { key: new Uint8Array(32).fill(7), meta: new Uint8Array(200).map((_, i) => i * 37) })
   await ring.clock.advance(5_000)
   const before = ring.nodes.map(({ address }) => ring.network.statistics(address))
@@ -73,7 +79,7 @@ test('at rest each of 50 members sends less than 20 kbit/s, encrypted and with 2
   const [packets, bits] = [sum('datagrams'), sum('bytes') * 8]
   context.diagnostic(`${packets.toFixed(1)} datagrams/s and ${(bits / 1000).toFixed(1)} kbit/s by UDP per member`)
   assert.ok(packets > 1 && packets < 10)
-  // Every 60 s it tells another all it knows and is told the same, by TCP: about 50 × 300 bytes.
+  // Every 60 s a member also sends and receives the full state by TCP push/pull, about 50 × 300 bytes each way.
   assert.ok(bits + (2 * 50 * 300 * 8) / 60 < 20_000)
   ring.close()
 })

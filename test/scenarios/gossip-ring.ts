@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Rings of simulated nodes for the scenarios: they join, crash, are stopped and leave while the clock jumps. */
+/** Fixture of simulated memberlist nodes that can join, crash, be suspended and leave under a simulated clock. */
 import assert from 'node:assert/strict'
 import { type GossipConfig, LAN } from '../../src/gossip/config.ts'
 import { type Gossip, type GossipOptions, type MemberView, openGossip } from '../../src/gossip/session.ts'
@@ -13,7 +13,7 @@ const PORT = 7946
 
 export type Change = Readonly<{ atMs: number; seen: string; state: MemberView['state']; meta: string }>
 
-/** A node of the ring: `changes` is what it was told of others. */
+/** A simulated memberlist node. `changes` records the membership updates that it was notified of. */
 export type Node = {
   readonly name: string
   readonly address: string
@@ -26,6 +26,7 @@ export type Node = {
 export type NodeOptions = Partial<Pick<GossipOptions, 'config' | 'key' | 'label' | 'meta' | 'known' | 'hosts'>> &
   Readonly<{ isMute?: boolean }>
 
+/** A cluster of memberlist nodes on a simulated network with a simulated clock. */
 export class Ring {
   readonly clock = new SimClock()
   readonly network: SimNetwork
@@ -37,23 +38,23 @@ export class Ring {
     this.#random = randomFrom(seed + 1)
   }
 
-  /** `count` nodes that have all joined the first one and know each other. */
+  /** Starts `count` nodes, joins them through the first one, and waits until all see each other as alive. */
   static async of(count: number, { seed = 1, ...options }: NodeOptions & { seed?: number } = {}): Promise<Ring> {
     const ring = new Ring(seed)
     for (let i = 0; i < count; i++) await ring.add(options)
     await ring.joinAll()
-    assert.ok(await ring.clock.runUntil(() => ring.isWhole(), 60_000), 'the ring has not come together')
+    assert.ok(await ring.clock.runUntil(() => ring.isWhole(), 60_000), 'the memberlist did not converge within 60 s')
     return ring
   }
 
-  /** One more node, or one that starts again under its number. */
+  /** Adds a node to the cluster, or restarts the node with the given index. */
   async add(options: NodeOptions = {}, number = this.nodes.length): Promise<Node> {
     const node = await this.addAt({ name: `node${number}`, address: addressOf(number) }, options)
     this.nodes[number] = node
     return node
   }
 
-  /** A node that is not counted among those of the ring. */
+  /** Creates a node with the given name and address without adding it to `nodes`. */
   async addAt(
     { name, address }: Pick<Node, 'name' | 'address'>,
     { isMute, ...options }: NodeOptions = {},
@@ -95,35 +96,35 @@ export class Ring {
     return node
   }
 
-  /** What a promise gives; time passes while it is waited for. */
+  /** Advances simulated time until the promise settles, and returns its value. Fails after `limitMs`. */
   async awaited<Value>(promise: Promise<Value>, limitMs = 120_000): Promise<Value> {
     let isOver = false
     const settled = promise.finally(() => {
       isOver = true
     })
-    assert.ok(await this.clock.runUntil(() => isOver, limitMs), 'it never ends')
+    assert.ok(await this.clock.runUntil(() => isOver, limitMs), 'the promise did not settle in time')
     return await settled
   }
 
-  /** Power off. */
+  /** Simulates a power failure of the node. */
   crash(node: Node): void {
     this.network.kill(node.address)
     node.process.kill()
   }
 
-  /** SIGSTOP. */
+  /** Suspends the node's process, as SIGSTOP does. */
   stop(node: Node): void {
     this.network.suspend(node.address)
     node.process.stop()
   }
 
-  /** SIGCONT: timers first, as in Node. */
+  /** Resumes the node's process, as SIGCONT does. Timers fire before I/O, as in Node.js. */
   goOn(node: Node): void {
     node.process.continue()
     this.network.resume(node.address)
   }
 
-  /** True if each of these nodes takes each of them for alive. */
+  /** Reports whether all given nodes see each other as alive. */
   isWhole(nodes: readonly Node[] = this.nodes): boolean {
     return nodes.every((node) => this.sees(node, nodes))
   }
@@ -133,12 +134,12 @@ export class Ring {
     return others.every(({ name }) => alive.has(name))
   }
 
-  /** What a node takes another for; undefined: it does not know it. */
+  /** Returns the state that `node` has recorded for another member, or undefined if it does not know the member. */
   stateAt(node: Node, of: Node): MemberView['state'] | undefined {
     return node.gossip.members().find(({ name }) => name === of.name)?.state
   }
 
-  /** Changes of the kind that all nodes were told since then. */
+  /** Lists the transitions to `state` that any node observed since `sinceMs`, as text for assertions. */
   told(state: MemberView['state'], sinceMs = 0): string[] {
     return this.nodes.flatMap(({ name, changes }) =>
       changes.flatMap((change) =>
@@ -152,7 +153,7 @@ export class Ring {
   }
 }
 
-/** A host whose datagrams a firewall drops; TCP passes. */
+/** Wraps a host so that a firewall drops the datagrams that it sends, while TCP passes. */
 function withoutDatagrams(host: Network): Network {
   return {
     bindDatagrams: async (binding) => ({ ...(await host.bindDatagrams(binding)), send() {} }),
@@ -165,12 +166,12 @@ export function addressOf(number: number): string {
   return `10.0.${Math.floor(number / 200)}.${(number % 200) + 1}`
 }
 
-/** LAN settings but for these. */
+/** Returns memberlist's LAN configuration with the given overrides. */
 export function lanBut(changes: Partial<GossipConfig>): GossipConfig {
   return { ...LAN, ...changes }
 }
 
-/** mulberry32: the same numbers for the same seed. */
+/** Returns a deterministic pseudo-random generator (mulberry32) of numbers in [0, 1). */
 export function randomFrom(seed: number): () => number {
   let state = seed >>> 0
   return () => {

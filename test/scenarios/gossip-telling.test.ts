@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How soon the ring knows what a member says: of itself, and of one that somebody found dead. In simulated time. */
+/** Tests in simulated time how quickly metadata updates, leave messages and dead declarations reach all members. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { lanBut, type Node, Ring } from './gossip-ring.ts'
 
-/** There and back, and no round of gossip between. */
+/** Time in milliseconds for one round trip, too short for a gossip round. */
 const AT_ONCE_MS = 5
 
 function others(ring: Ring, node: Node): Node[] {
   return ring.nodes.filter((other) => other !== node)
 }
 
-test('new metadata are known to all at once, and the last ones stay', async () => {
+test('a metadata update reaches all members within one round trip, and the latest update wins', async () => {
   const ring = await Ring.of(30)
   const speaker = ring.node(7)
   const isKnown = (meta: string) => () =>
@@ -23,14 +23,14 @@ test('new metadata are known to all at once, and the last ones stay', async () =
   ring.close()
 })
 
-test('with 30 % loss nearly all know within half a second, without any gossip', async () => {
+test('under 30 % packet loss, a metadata update reaches nearly all members within half a second without gossip', async () => {
   const ring = await Ring.of(20, { config: lanBut({ pushPullIntervalMs: 0 }) })
   const [speaker, config] = [ring.node(7), lanBut({ gossipNodes: 0, pushPullIntervalMs: 0, probeIntervalMs: 60_000 })]
   const quiet = await ring.addAt({ name: 'quiet', address: '10.5.5.5' }, { config })
   await ring.awaited(quiet.gossip.join([{ address: speaker.address, port: 7946 }]))
   await ring.clock.advance(2_000)
   ring.network.setLoss(quiet.address, '*', 0.3)
-  // What is heard twice is not passed on twice: without gossip of others each has it from the quiet one.
+  // Block traffic between the other members, so that each can get the update only directly from the sender.
   for (const node of ring.nodes)
     for (const other of ring.nodes) if (node !== other) ring.network.setLoss(node.address, other.address, 1)
   let known = 0
@@ -44,7 +44,7 @@ test('with 30 % loss nearly all know within half a second, without any gossip', 
   quiet.gossip.close()
 })
 
-test('who leaves has left at all others at once; it stays away, and nobody calls it dead', async () => {
+test('a leave reaches all members within one round trip, is final, and causes no dead declaration', async () => {
   const ring = await Ring.of(30)
   const leaver = ring.node(3)
   const startMs = ring.clock.monotonicMs()
@@ -58,7 +58,7 @@ test('who leaves has left at all others at once; it stays away, and nobody calls
   ring.close()
 })
 
-test('in a ring of 100 most know at once that one left, and all a little later', async () => {
+test('a leave reaches all of 100 members within 3 s', async () => {
   const ring = await Ring.of(100)
   const leaver = ring.node(3)
   await ring.awaited(leaver.gossip.leave(5_000))
@@ -68,7 +68,7 @@ test('in a ring of 100 most know at once that one left, and all a little later',
   ring.close()
 })
 
-test('with nobody left to tell, leaving is done at once', async () => {
+test('leave completes immediately when there is no other member', async () => {
   const ring = new Ring()
   const alone = await ring.add()
   await ring.awaited(alone.gossip.leave(60_000), 1)
@@ -76,7 +76,7 @@ test('with nobody left to tell, leaving is done at once', async () => {
   ring.close()
 })
 
-test('whom one declares dead is dead for all at once, and stays it', async () => {
+test('declareDead reaches all members within one round trip, and the member stays dead', async () => {
   const ring = await Ring.of(20)
   const victim = ring.node(5)
   ring.crash(victim)
@@ -88,7 +88,7 @@ test('whom one declares dead is dead for all at once, and stays it', async () =>
   ring.close()
 })
 
-test('who is declared dead and lives refutes it at once, for everybody', async () => {
+test('a live member that is declared dead refutes it to all members within one round trip', async () => {
   const ring = await Ring.of(20)
   const [liar, victim] = [ring.node(9), ring.node(5)]
   liar.gossip.declareDead(victim.name)
@@ -103,7 +103,7 @@ test('who is declared dead and lives refutes it at once, for everybody', async (
   ring.close()
 })
 
-test('whoever has proof of life only suspects whom another calls dead, passes it on, and hears the protest', async () => {
+test('a member with external proof of life for a node downgrades a dead message about it to a suspicion', async () => {
   const ring = await Ring.of(5)
   const [liar, victim] = [ring.node(0), ring.node(1)]
   const watchers = ring.nodes.slice(2)
@@ -121,7 +121,7 @@ test('whoever has proof of life only suspects whom another calls dead, passes it
   ring.close()
 })
 
-test('proof of life gives one that gossip does not reach 3 s more, and no longer', async () => {
+test('external proof of life extends the suspicion timeout of an unreachable member by 3 s and no more', async () => {
   const ring = await Ring.of(3)
   const [watcher, victim] = [ring.node(0), ring.node(1)]
   for (const node of others(ring, victim)) {
@@ -132,11 +132,11 @@ test('proof of life gives one that gossip does not reach 3 s more, and no longer
   const suspectedMs = ring.clock.monotonicMs()
   assert.ok(await ring.clock.runUntil(() => ring.stateAt(watcher, victim) === 'dead', 20_000))
   const tookMs = ring.clock.monotonicMs() - suspectedMs
-  assert.ok(tookMs >= 7_000 && tookMs <= 7_100, `${tookMs} ms`) // 4 s has every suspect in a ring of three
+  assert.ok(tookMs >= 7_000 && tookMs <= 7_100, `${tookMs} ms`) // The suspicion timeout with three members is 4 s.
   ring.close()
 })
 
-test('resync asks several: true with one of three alive, false with none', async () => {
+test('resync contacts several members and succeeds if at least one is alive', async () => {
   const ring = await Ring.of(4)
   for (const number of [1, 2]) ring.crash(ring.node(number))
   assert.equal(await ring.awaited(ring.node(0).gossip.resync()), true)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What `kubectl metallb drain` says while nodes are slow to write. kubectl and sleep are stand-ins, so no time passes. */
+/**
+ * Tests the output of `kubectl metallb drain` while speakers are slow to update their status. kubectl and sleep are
+ * stubs, so no real time passes.
+ */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -9,7 +12,10 @@ import { scratchDirectory } from '../../lab/cluster/scratch.ts'
 
 const SCRIPT = join(import.meta.dirname, '../../bin/kubectl-metallb')
 
-/** Answers from files: `turn-0` has the status objects before, and each sleep leads to the next one, if there is one. */
+/**
+ * Stub of kubectl that replies from files. `turn-0` holds the status objects before the drain, and each sleep advances
+ * to the next file, if there is one.
+ */
 const KUBECTL = `#!/bin/sh
 cd "$(dirname "$0")"
 case "$*" in
@@ -64,31 +70,31 @@ const NOTHING = 'True|0|false||'
 const HERE: Turn = ['d/a n1', 'd/b n1', 'd/other n2']
 const MANY: Turn = ['d/a n1', 'd/b n1', 'd/c n1', 'd/d n1', 'd/e n1']
 
-/** Name, what the speaker says, the status objects as time goes on, the exit status, and what is printed. */
+/** Case name, the speaker's drain message, successive status objects, the exit status, and the expected output. */
 const CASES: [string, string, readonly Turn[], number, readonly string[]][] = [
   [
-    'the new nodes report later, one after the other',
+    'waits for successors that report one after the other',
     NOTHING,
     [HERE, HERE, ['d/a n2', 'd/b n1', 'd/other n2'], ['d/other n2', 'd/a n2'], ['d/a n2', 'd/b n3']],
     0,
     ['moved  d/a (layer2): announced by n2', 'moved  d/b (layer2): announced by n3'],
   ],
   [
-    'a new node does not report in time',
+    'reports a Service whose successor does not report in time',
     NOTHING,
     [HERE, ['d/a n2', 'd/b n1']],
     0,
     ['moved  d/a (layer2): announced by n2', 'moved  d/b (layer2): no other node has reported it yet'],
   ],
   [
-    'one stays, and what is not deleted yet does not',
+    'distinguishes a Service that stays from a stale status that is not deleted yet',
     'True|1|false|d/b|',
     [HERE, HERE, ['d/a n1', 'd/a n2', 'd/b n1']],
     1,
     ['moved  d/a (layer2): announced by n2', 'stays  d/b (layer2): no other node can announce it'],
   ],
   [
-    'more stay than the speaker names',
+    "lists all Services that stay, even if the speaker's message omits some",
     'True|4|false|d/a d/b d/c|',
     [MANY, MANY, [...MANY, 'd/e n2']],
     1,
@@ -98,7 +104,7 @@ const CASES: [string, string, readonly Turn[], number, readonly string[]][] = [
     ].toSorted(),
   ],
   [
-    'there is no member list',
+    'reports that Layer 2 is not drained without a memberlist',
     'True|2|true|d/a d/b|',
     [HERE, HERE],
     1,
@@ -106,7 +112,7 @@ const CASES: [string, string, readonly Turn[], number, readonly string[]][] = [
   ],
 ]
 for (const [name, says, turns, status, said] of CASES) {
-  test(`drain: ${name}`, () => {
+  test(`kubectl metallb drain ${name}`, () => {
     assert.deepEqual(drain({ says, turns }), { status, said, stderr: '' })
   })
 }
@@ -125,26 +131,41 @@ test('drain fails and asks for a CRD update if status.drain is pruned', () => {
 
 const WAIT = ['--wait-for-connections', '3']
 const CONNECTION_CASES = [
-  { name: 'prints nothing without forwarding', counts: ['/'], status: 0, output: /^$/ },
-  { name: 'waits for the first count', counts: ['12/', '12/0'], status: 0, output: /^no open connection passes/ },
-  { name: 'reports them', counts: ['12/7'], status: 0, output: /^open connections .* n1, .*: 7\nTo wait for them/ },
-  { name: 'does not take a missing count for 0', counts: ['12/'], status: 0, output: /^the number .* is unknown/ },
+  { name: 'prints nothing about connections if forwarding is disabled', counts: ['/'], status: 0, output: /^$/ },
   {
-    name: 'waits until they end',
+    name: 'waits for the first count of open connections',
+    counts: ['12/', '12/0'],
+    status: 0,
+    output: /^no open connection passes/,
+  },
+  {
+    name: 'reports the number of open connections',
+    counts: ['12/7'],
+    status: 0,
+    output: /^open connections .* n1, .*: 7\nTo wait for them/,
+  },
+  {
+    name: 'does not treat a missing connection count as 0',
+    counts: ['12/'],
+    status: 0,
+    output: /^the number .* is unknown/,
+  },
+  {
+    name: 'waits until open connections end with --wait-for-connections',
     counts: ['12/7', '12/7', '12/2', '12/0'],
     flags: WAIT,
     status: 0,
     output: /^open .*: 7\nopen .*: 2\nno open connection passes through n1$/,
   },
   {
-    name: 'fails if they remain',
+    name: 'fails if connections remain after --wait-for-connections',
     counts: ['12/7'],
     flags: WAIT,
     status: 1,
     output: /: 7\nthey have not ended within 3 s$/,
   },
   {
-    name: 'cannot wait without forwarding',
+    name: 'rejects --wait-for-connections if forwarding is disabled',
     counts: ['/'],
     flags: WAIT,
     status: 2,
@@ -152,7 +173,7 @@ const CONNECTION_CASES = [
   },
 ]
 for (const { name, status, output, ...setup } of CONNECTION_CASES) {
-  test(`drain and open connections: ${name}`, () => {
+  test(`kubectl metallb drain ${name}`, () => {
     const result = drain({ says: NOTHING, turns: [[], []], ...setup })
     assert.match(result.said.join('\n'), output)
     assert.equal(result.status, status)
@@ -160,22 +181,34 @@ for (const { name, status, output, ...setup } of CONNECTION_CASES) {
 }
 
 const TEXT = readFileSync(SCRIPT, 'utf8')
-/** What `failover-test` concludes from its clients, with all that this needs. */
+/** The shell functions and variables of the plugin with which `failover-test` evaluates its clients' results. */
 const JUDGE = [
   ...['clean', 'say', 'fail', 'judge'].map((name) => new RegExp(`^${name}\\(\\).*?^}$`, 'ms')),
   ...['UTF8', 'HIDDEN', 'UNTOLD'].map((name) => new RegExp(`^${name}=.*?[')]$`, 'ms')),
 ].map((part) => part.exec(TEXT)?.[0] ?? '')
 const FINE = '900 connections, 0 failed, longest gap 40 ms'
 
-/** Name, what each client said last by its node, the exit status, and what is printed. The Service moved to n2. */
+/**
+ * Case name, each client's last output line by node, the exit status, and the expected output. The Service moved to n2.
+ */
 const VERDICTS: readonly (readonly [string, Readonly<Record<string, string>>, number, RegExp])[] = [
-  ['a client that did not take over counts', { n2: 'no route', n3: FINE }, 0, /^n3: 900 connections/],
-  ['the only client took over', { n2: FINE }, 2, /moved to the only node that could be the client; use --client/],
-  ['a gap that is too long', { n3: FINE.replace('40', '1001') }, 1, /that is more than 1000 ms/],
-  ['a client without an answer', { n3: 'no such program' }, 2, /the client could not measure/],
+  [
+    'uses the result of a client on a node that did not take over',
+    { n2: 'no route', n3: FINE },
+    0,
+    /^n3: 900 connections/,
+  ],
+  [
+    "is inconclusive if the only client's node took over",
+    { n2: FINE },
+    2,
+    /moved to the only node that could be the client; use --client/,
+  ],
+  ['fails if the longest gap exceeds the limit', { n3: FINE.replace('40', '1001') }, 1, /that is more than 1000 ms/],
+  ['is inconclusive if the client produced no result', { n3: 'no such program' }, 2, /the client could not measure/],
 ]
 for (const [name, clients, status, said] of VERDICTS) {
-  test(`failover-test: ${name}`, () => {
+  test(`kubectl metallb failover-test ${name}`, () => {
     const files = scratchDirectory('kubectl-judge')
     for (const [node, last] of Object.entries({ ...clients, '.drain': 'moved  d/a (layer2): announced by n2' })) {
       writeFileSync(join(files, node), `${last}\n`)

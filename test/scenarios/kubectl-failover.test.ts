@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `kubectl metallb fleet failover-test`: what it concludes from its requests, when it does not begin, and that the Pods come
- * back. kubectl and curl are stand-ins; routers-fleet-shared-cases.ts has the real ones.
+ * Tests `kubectl metallb fleet failover-test`: how it evaluates its requests, when it refuses to start, and that it
+ * restores the Pods. kubectl and curl are stubs; the multi-cluster interoperability tests use the real ones.
  */
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
@@ -17,19 +17,42 @@ const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 const SCRIPT = readFileSync(PLUGIN, 'utf8')
 const MEASURE = ['measure', 'measured'].map((name) => new RegExp(`^${name}\\(\\).*?^}$`, 'ms').exec(SCRIPT)?.[0] ?? '')
 
-/** Name, requests as `START STATUS`, from second 1 to second 9, and what is said of them. */
+/**
+ * Case name, requests as `<start in ms> <HTTP status>`, and the expected summary for the window from second 1 to second
+ * 9.
+ */
 const CASES: readonly (readonly [string, readonly string[], string])[] = [
-  ['all answered', ['1000 200', '1200 200', '1400 404'], '3 requests, none lost'],
-  ['no requests', [], '0 requests, none lost'],
-  ['others before and after do not count', ['999 0', '1000 200', '8999 200', '9000 0'], '2 requests, none lost'],
-  ['no answer, then one', ['1000 200', '1200 0', '1400 0', '1600 200'], '4 requests, 2 lost, no answer for 0.4 s'],
-  ['errors of a server that fails', ['1000 503', '1200 500', '2100 200'], '3 requests, 2 lost, no answer for 1.1 s'],
   [
-    'the longest of several gaps, and lines in the order of the answers',
+    'fleet failover-test reports no loss if every request gets a response',
+    ['1000 200', '1200 200', '1400 404'],
+    '3 requests, none lost',
+  ],
+  ['fleet failover-test reports zero requests for an empty log', [], '0 requests, none lost'],
+  [
+    'fleet failover-test ignores requests outside the measurement window',
+    ['999 0', '1000 200', '8999 200', '9000 0'],
+    '2 requests, none lost',
+  ],
+  [
+    'fleet failover-test measures the gap from the first lost request to the next response',
+    ['1000 200', '1200 0', '1400 0', '1600 200'],
+    '4 requests, 2 lost, no answer for 0.4 s',
+  ],
+  [
+    'fleet failover-test counts 5xx responses as lost requests',
+    ['1000 503', '1200 500', '2100 200'],
+    '3 requests, 2 lost, no answer for 1.1 s',
+  ],
+  [
+    'fleet failover-test reports the longest of several gaps even if responses are logged out of order',
     ['1000 200', '1400 200', '2600 200', '3000 200', '1200 0', '2000 0', '2200 0', '2800 0'],
     '8 requests, 4 lost, no answer for 0.6 s',
   ],
-  ['no answer to the end', ['1000 200', '1200 0', '4000 0', '8200 0'], '4 requests, 3 lost, no answer for 7.0 s'],
+  [
+    'fleet failover-test measures a gap that lasts until the last request',
+    ['1000 200', '1200 0', '4000 0', '8200 0'],
+    '4 requests, 3 lost, no answer for 7.0 s',
+  ],
 ]
 
 for (const [name, requests, expected] of CASES) {
@@ -41,7 +64,9 @@ for (const [name, requests, expected] of CASES) {
   })
 }
 
-/** Cluster a serves, and b takes over when a has no Pods. The files say what is different. */
+/**
+ * Stub of kubectl in which cluster a serves, and b takes over when a has no Pods. Tests vary its replies through files.
+ */
 const KUBECTL = `#!/bin/sh
 cd "$(dirname "$0")"
 case "$*" in
@@ -72,20 +97,20 @@ const REFUSALS: readonly (readonly [string, Readonly<Record<string, string>>, Re
     /: a serves; b has no endpoints\. .* --force/,
   ],
   [
-    'another cluster serves',
+    'another cluster is serving',
     { now: 'b|2|b serves; a stands by\n' },
     /do not reach cluster a, .*: b serves; a stands by/,
   ],
 ]
 for (const [name, files, expected] of REFUSALS) {
-  test(`it does not begin if ${name}`, async () => {
+  test(`fleet failover-test refuses to start if ${name}`, async () => {
     const { child, scaled } = begin(files)
     assert.match(await text(child.stderr), expected)
     assert.deepEqual([child.exitCode ?? (await once(child, 'exit'))[0], scaled()], [2, ''])
   })
 }
 
-test('ctrl-C restores the Pods', async () => {
+test('fleet failover-test restores the Pods when interrupted with Ctrl-C', async () => {
   const { child, scaled } = begin()
   const ended = once(child, 'close')
   while (scaled() !== '0') await sleep(50)

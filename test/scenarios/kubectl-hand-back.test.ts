@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `kubectl metallb hand-back` when a node does not come back. kubectl and Helm are stand-ins; test/cluster-whole/ has the
- * real ones, with FRR and routers.
+ * Tests `kubectl metallb revert-to-metallb` when a node does not recover. kubectl and Helm are stubs; the e2e tests use
+ * the real ones, with FRR and routers.
  */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -12,7 +12,10 @@ import { scratchDirectory } from '../../lab/cluster/scratch.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 
-/** Two nodes with FRR in the speakers' Pods. Each had two routers with routes, one without, and one that was down. */
+/**
+ * Stub of kubectl for two nodes with FRR in the speaker Pods. Before the revert, each node had two routers with routes,
+ * one without routes, and one that was down.
+ */
 const KUBECTL = `#!/bin/sh
 cd "$(dirname "$0")"
 case "$*" in
@@ -36,7 +39,10 @@ shift 2
 if [ "$1" = get ]; then echo 'APPLY_METHOD: client-side apply'; else echo "$*" >>done; fi
 `
 
-/** FRR's summary of both families, with what it says about router b after the time of the session. */
+/**
+ * Formats FRR's `show bgp summary` for both address families, with the given State/PfxRcd and PfxSnt columns for router
+ * b.
+ */
 function summary(b: string): string {
   const table = `BGP router identifier 192.0.2.11, local AS number 64500 vrf-id 0
 Neighbor  V    AS MsgRcvd MsgSent TblVer InQ OutQ  Up/Down State/PfxRcd PfxSnt Desc
@@ -46,7 +52,7 @@ Neighbor  V    AS MsgRcvd MsgSent TblVer InQ OutQ  Up/Down State/PfxRcd PfxSnt D
   return table + table
 }
 
-test('hand-back stops at a node whose routes a router lacks, also when it is repeated, and then goes on', () => {
+test('revert-to-metallb stops at a node that has not sent routes to every router, and resumes once it has', () => {
   const directory = scratchDirectory('kubectl-hand-back')
   for (const [name, text] of Object.entries({ kubectl: KUBECTL, helm: HELM, done: '', waiting: '' })) {
     writeFileSync(join(directory, name), text, { mode: 0o755 })
@@ -73,7 +79,7 @@ for (const [args, says] of [
   ['lb chart -f old --wait', /leave out --wait/],
   ['--within', /--within needs a whole number/],
 ] as const) {
-  test(`hand-back ${args} is refused`, () => {
+  test(`revert-to-metallb rejects the arguments ${args}`, () => {
     const { status, stderr } = spawnSync(PLUGIN, ['hand-back', ...args.split(' ')], { encoding: 'utf8' })
     assert.match(stderr, says)
     assert.equal(status, 2)

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `kubectl metallb` with answers that somebody has forged: nothing of them becomes a command, a line of ours or a sequence that
- * the terminal obeys. kubectl is a stand-in, so that each of its answers can be forged; test/cluster/ has the real one.
+ * Tests `kubectl metallb` against forged API responses: no untrusted text may become a command, a fake output line or a
+ * terminal control sequence. kubectl is a stub, so that each of its replies can be forged; the cluster tests use the
+ * real one.
  */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -12,10 +13,13 @@ import { scratchDirectory } from '../../lab/cluster/scratch.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 const SHELLS = ['sh', 'bash']
-/** Title and screen by ESC and by U+009B, a byte that is no UTF-8, a return, a backspace, and a text that runs backwards. */
+/**
+ * Terminal injection payload: set-title and clear-screen sequences through ESC and U+009B, an invalid UTF-8 byte, a
+ * carriage return, a backspace, and a right-to-left override.
+ */
 const HOSTILE = '\\033]0;OWNED\\007\\033[2J\\302\\2332J\\2332J\\r\\b\\342\\200\\256\\033[8m'
 const OBEYED = /[^\n\t\P{Cc}]|[\p{Cf}\ufffd]/u
-/** Beside the one that a case forges. */
+/** Replies of the kubectl stub for all calls that a case does not forge, by argument pattern. */
 const HONEST: Readonly<Record<string, string>> = {
   'get lease': 'controller-1_uid_x',
   'get node ': '',
@@ -48,52 +52,95 @@ function run(shell: string, args: readonly string[], forged: Readonly<Record<str
   return { status, stdout, stderr, asked: readFileSync(join(directory, 'asked'), { encoding: 'utf8', flag: 'a+' }) }
 }
 
-/** Name, arguments, what is forged, the exit status, what is printed, and what kubectl must not be asked for. */
+/**
+ * Case name, arguments, forged replies, the exit status, the expected output, and a pattern of kubectl calls that must
+ * not happen.
+ */
 type Case = readonly [string, readonly string[], Readonly<Record<string, string>>, number, RegExp, RegExp?]
 const CASES: readonly Case[] = [
-  ['an error of the API server', ['undrain', 'n1'], { annotate: `!no${HOSTILE}pe` }, 2, /^no.*pe\n$/],
   [
-    'the stored statuses, if no fleet controller answers',
+    'kubectl metallb strips control sequences from an API server error',
+    ['undrain', 'n1'],
+    { annotate: `!no${HOSTILE}pe` },
+    2,
+    /^no.*pe\n$/,
+  ],
+  [
+    'kubectl metallb fleet status sanitizes the stored statuses that it shows if no fleet controller responds',
     ['fleet', 'status'],
     { exec: '!no answer within 5 s', 'get globalservices': `UPDATED\\n5m${HOSTILE}\\n` },
     1,
     /no answer within 5 s\n.*UPDATED is their age:\nUPDATED\n5m/,
   ],
   [
-    'what the Pod prints',
+    "kubectl metallb strips control sequences from a Pod's output",
     ['status'],
     { exec: `a${HOSTILE}b\\n\\033[31mred\\033[39m\\n` },
     0,
     /^a.*b\n\[31mred\[39m\n$/,
   ],
-  ['a name that is typed', ['drain', '\u001b[2J'], {}, 2, /^kubectl metallb: .*\n$/],
   [
-    'a log line',
+    'kubectl metallb strips control sequences from a node name argument',
+    ['drain', '\u001b[2J'],
+    {},
+    2,
+    /^kubectl metallb: .*\n$/,
+  ],
+  [
+    'kubectl metallb logs strips control sequences from a log line',
     ['logs', 'x'],
     { logs: `[pod/s/s] {"ts":"T","level":"info","msg":"${HOSTILE}","a":"x"}\\n` },
     0,
     /^T s /,
   ],
   [
-    'a reason with a line like ours',
+    'kubectl metallb fleet drain does not let a status message forge an output line',
     ['fleet', 'drain', 'a'],
     { 'get globalservices.*message': `d/a\\ta\\t"a serves${HOSTILE}\\\\nmoved  d/b: b"\\n` },
     1,
     /^stays {2}d\/a: a serves[^\n]*\n$/,
   ],
   [
-    'the same in a test',
+    'kubectl metallb fleet failover-test does not let a status message forge an output line',
     ['fleet', 'failover-test', 'shop'],
     { 'status.traffic}|': 'b|2|b serves\\npassed: others took over' },
     2,
     /^kubectl metallb: [^\n]*passed: others took over\n$/,
   ],
-  ['a Service that is a flag', ['failover-test', 'service', 'd/-A'], {}, 2, /name of the Service is refused/, /./],
-  ['a GlobalService that is a flag', ['fleet', 'failover-test', 'd/-A'], {}, 2, /GlobalService is refused/, /./],
-  ['a node that is a flag', ['undrain', '--all'], {}, 2, /name of the node is refused/, /./],
-  ['a Pod that is a flag', ['status'], { 'get lease': '--kubeconfig=/x' }, 2, /Pod is refused/, /^exec/m],
   [
-    'a node that is a path',
+    'kubectl metallb rejects a Service name that looks like a flag',
+    ['failover-test', 'service', 'd/-A'],
+    {},
+    2,
+    /name of the Service is refused/,
+    /./,
+  ],
+  [
+    'kubectl metallb rejects a GlobalService name that looks like a flag',
+    ['fleet', 'failover-test', 'd/-A'],
+    {},
+    2,
+    /GlobalService is refused/,
+    /./,
+  ],
+  [
+    'kubectl metallb rejects a node name that looks like a flag',
+    ['undrain', '--all'],
+    {},
+    2,
+    /name of the node is refused/,
+    /./,
+  ],
+  [
+    'kubectl metallb rejects a Pod name from the Lease that looks like a flag',
+    ['status'],
+    { 'get lease': '--kubeconfig=/x' },
+    2,
+    /Pod is refused/,
+    /^exec/m,
+  ],
+  [
+    'kubectl metallb rejects a node name from a status that contains a path',
     ['failover-test', 'service', 'd/a'],
     { servicel2: 'layer2 d/a ../x\\n' },
     2,
@@ -101,14 +148,14 @@ const CASES: readonly Case[] = [
     /^ann/m,
   ],
   [
-    'an address that is a command',
+    'kubectl metallb rejects a Service address that contains a shell command',
     ['failover-test', 'service', 'd/a', '--client', 'ssh client'],
     { 'get service .*ingress': '192.0.2.1;id:80' },
     2,
     /address of d\/a is refused/,
   ],
   [
-    'a Deployment that is a command',
+    'kubectl metallb rejects a Deployment name that contains a shell command',
     ['fleet', 'failover-test', 'shop'],
     { 'get deployments,': 'Deployment/shop;id=2 app=shop\\n' },
     2,
@@ -116,7 +163,7 @@ const CASES: readonly Case[] = [
     /^scale/m,
   ],
   [
-    'a host name that is more',
+    'kubectl metallb rejects a hostname that contains URL or glob syntax',
     ['fleet', 'failover-test', 'shop'],
     { 'status.cluster}|': 'default|a|||{x,y}.example/?|' },
     2,
@@ -136,15 +183,15 @@ for (const [name, args, forged, expected, printed, forbidden] of CASES) {
   })
 }
 
-test('a drain after which no cluster serves has not moved anything', () => {
-  // Only the first look comes before the annotation.
+test('kubectl metallb fleet drain reports a GlobalService as lost if no cluster serves it afterwards', () => {
+  // Cluster a serves only in the first query, which precedes the annotation.
   const traffic = `'"$(grep -q annotate "\${0%/*}/asked" || echo a)"'`
   const forged = { 'get globalservices.*message': `d/a\\t${traffic}\\t"no cluster serves"\\n` }
   const { status, stdout } = run('sh', ['fleet', 'drain', 'a'], forged)
   assert.deepEqual([status, stdout], [1, 'lost   d/a: no cluster serves\n'])
 })
 
-test('explain address: a speaker asks the network, or the one that it names, and the controller gets the answers', () => {
+test('kubectl metallb explain address probes through a speaker, follows its redirect, and passes the result to the controller', () => {
   const { asked, status } = run('sh', ['explain', 'address', '192.0.2.1'], {
     'get pods': 'speaker-1 n1\\nspeaker-2 n2\\nspeaker-3 n3\\n',
     'speaker-1 .*who-has': '{"instead":"n3"}\\n',

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What `kubectl metallb fleet switch` decides, for clusters a, b and c. kubectl is a stand-in whose clusters obey at once;
- * test/cluster/fleet-operations.long.test.ts has real ones, and `make fleet-demo` has clients.
+ * Tests the decisions of `kubectl metallb fleet switch` for clusters a, b and c. kubectl is a stub whose clusters react
+ * immediately; test/cluster/fleet-operations.long.test.ts uses real clusters, and `make fleet-demo` adds clients.
  */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -11,7 +11,7 @@ import { test } from 'node:test'
 import { scratchDirectory } from '../../lab/cluster/scratch.ts'
 
 const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
-/** The columns of `rows` in the plugin, after that of the cluster. */
+/** Default values for the columns that the plugin's `rows` function returns after the cluster name. */
 const ROW = {
   key: 'd/shop',
   order: '',
@@ -27,10 +27,16 @@ const ROW = {
   members: 'a=Up=,b=Up=,c=Up=,',
 }
 type Row = Partial<typeof ROW>
-/** A GlobalService, and what is different in single clusters; null: the cluster lacks it. */
+/**
+ * A GlobalService with per-cluster overrides in `in`. An override of null means that the cluster does not have the
+ * object.
+ */
 type Global = Row & Readonly<{ in?: Readonly<Record<string, Row | null>> }>
 
-/** A cluster without a file does not answer. Once a is annotated, which serves, all clusters say that the target serves. */
+/**
+ * Stub of kubectl. A cluster without a file is unreachable. Once the serving cluster a is annotated, all clusters
+ * report that the target serves.
+ */
 const KUBECTL = `#!/bin/sh
 cd "\${0%/*}"
 cluster=a
@@ -73,37 +79,93 @@ function run(words: string, globals: readonly Global[], lost = '') {
 const AT_B: Global = { traffic: 'b', switched: 'b', drained: 'true', in: { b: { switched: '', drained: '' } } }
 const seen = (b: string): Global => ({ in: { c: { members: `a=Up=,b=${b},c=Up=,` } } })
 
-/** Name, arguments, the GlobalService, how the preview begins, and a cluster that is lost. */
+/** Case name, arguments, the GlobalService, the expected start of the output, and an optional unreachable cluster. */
 const PREVIEWS: readonly (readonly [string, string, Global, string, string?])[] = [
-  ['a move', '--to b', {}, 'move   d/shop: from a to b\n'],
+  ['shows a move to the target cluster', '--to b', {}, 'move   d/shop: from a to b\n'],
   ['strict', '--to b', { strict: 'true' }, 'move   d/shop: from a to b; no cluster serves in between'],
-  ['a second time', '--to b', AT_B, 'stays  d/shop: b serves already'],
-  ['a failover is kept', '--to b', { traffic: 'b' }, 'move   d/shop: b serves already, and goes on'],
-  ['back to the first', '--back', AT_B, 'move   d/shop: from b to a'],
-  ['back to all', '--back', { ...AT_B, policy: 'weighted' }, 'move   d/shop: from b to all its clusters'],
-  ['back without a switch', '--back', {}, 'stays  d/shop: it is not switched'],
+  ['skips a GlobalService that is already switched to the target', '--to b', AT_B, 'stays  d/shop: b serves already'],
+  [
+    'pins a GlobalService that has already failed over to the target',
+    '--to b',
+    { traffic: 'b' },
+    'move   d/shop: b serves already, and goes on',
+  ],
+  ['moves back to the first cluster with --back', '--back', AT_B, 'move   d/shop: from b to a'],
+  [
+    'moves a weighted GlobalService back to all clusters with --back',
+    '--back',
+    { ...AT_B, policy: 'weighted' },
+    'move   d/shop: from b to all its clusters',
+  ],
+  ['skips a GlobalService that is not switched with --back', '--back', {}, 'stays  d/shop: it is not switched'],
   ['never', '--to b', { order: 'never' }, 'stays  d/shop: its switch-order is never'],
-  ['never, but named', '--to b d/shop', { order: 'never' }, 'move   d/shop'],
-  ['an order that is none', '--to b', { order: 'first' }, 'cannot d/shop: its switch-order must be a whole number'],
-  ['no member', '--to b', { members: 'a=Up=,c=Up=,' }, 'stays  d/shop: b is not one of its clusters'],
-  ['no member, but named', '--to b d/shop', { members: 'a=Up=,' }, 'cannot d/shop: b is not one of its clusters'],
-  ['a wrong name', '--to b d/shoe', {}, 'cannot d/shoe: no cluster has this GlobalService'],
-  ['a drained target', '--to b', { in: { b: { drain: 'true' } } }, 'cannot d/shop: b is drained'],
-  ['a target that one sees fail', '--to b', seen('Down='), 'cannot d/shop: c sees b fail the health check'],
-  ['a target that one does not see', '--to b', seen('Unknown='), 'cannot d/shop: c sees b not at all'],
-  ['a target without the address', '--to b', seen('Up=addressInNoPool'), 'cannot d/shop: c reports addressInNoPool'],
-  ['a target that lacks one of three Leases', '--to b', seen('Up=quorumAtRisk'), 'move   d/shop'],
-  ['a target that lacks two', '--to b', seen('Up=noQuorum'), 'cannot d/shop: c reports noQuorum'],
-  ['a wrong clock', '--to b', seen('Up=clocksDiffer'), 'move   d/shop'],
-  ['a member that lacks it', '--to b', { members: 'a=Up=,b=Up=,c=Down=notApplied,', in: { c: null } }, 'move '],
-  ['a lost cluster', '--to b', {}, 'cannot d/shop: cluster c cannot be asked', 'c'],
-  ['a lost cluster is left out', '--to b --without c', {}, 'move   d/shop', 'c'],
-  ['a lost target', '--to b', {}, 'kubectl metallb: b does not lead to a cluster of the fleet', 'b'],
-  ['no target', '--yes', {}, 'kubectl metallb: fleet switch: where to?'],
+  [
+    'moves a GlobalService whose switch-order is never if it is named',
+    '--to b d/shop',
+    { order: 'never' },
+    'move   d/shop',
+  ],
+  [
+    'rejects a switch-order that is not a number',
+    '--to b',
+    { order: 'first' },
+    'cannot d/shop: its switch-order must be a whole number',
+  ],
+  [
+    'skips a GlobalService of which the target is not a member',
+    '--to b',
+    { members: 'a=Up=,c=Up=,' },
+    'stays  d/shop: b is not one of its clusters',
+  ],
+  [
+    'rejects a named GlobalService of which the target is not a member',
+    '--to b d/shop',
+    { members: 'a=Up=,' },
+    'cannot d/shop: b is not one of its clusters',
+  ],
+  ['rejects an unknown GlobalService', '--to b d/shoe', {}, 'cannot d/shoe: no cluster has this GlobalService'],
+  ['rejects a drained target', '--to b', { in: { b: { drain: 'true' } } }, 'cannot d/shop: b is drained'],
+  [
+    'rejects a target whose health check fails from one cluster',
+    '--to b',
+    seen('Down='),
+    'cannot d/shop: c sees b fail the health check',
+  ],
+  [
+    'rejects a target whose state is unknown to one cluster',
+    '--to b',
+    seen('Unknown='),
+    'cannot d/shop: c sees b not at all',
+  ],
+  [
+    'rejects a target that has the address in no pool',
+    '--to b',
+    seen('Up=addressInNoPool'),
+    'cannot d/shop: c reports addressInNoPool',
+  ],
+  ['accepts a target that cannot reach one of three Leases', '--to b', seen('Up=quorumAtRisk'), 'move   d/shop'],
+  ['rejects a target without quorum', '--to b', seen('Up=noQuorum'), 'cannot d/shop: c reports noQuorum'],
+  ['accepts a target with clock skew', '--to b', seen('Up=clocksDiffer'), 'move   d/shop'],
+  [
+    'accepts a GlobalService that is not applied in a third cluster',
+    '--to b',
+    { members: 'a=Up=,b=Up=,c=Down=notApplied,', in: { c: null } },
+    'move ',
+  ],
+  ['rejects the switch if a cluster is unreachable', '--to b', {}, 'cannot d/shop: cluster c cannot be asked', 'c'],
+  ['ignores an unreachable cluster named by --without', '--to b --without c', {}, 'move   d/shop', 'c'],
+  [
+    'fails if the target is unreachable',
+    '--to b',
+    {},
+    'kubectl metallb: b does not lead to a cluster of the fleet',
+    'b',
+  ],
+  ['fails without a target', '--yes', {}, 'kubectl metallb: fleet switch: where to?'],
 ]
 
 for (const [name, words, global, expected, lost] of PREVIEWS) {
-  test(`the preview: ${name}`, () => {
+  test(`fleet switch --dry-run ${name}`, () => {
     const { status, said, written } = run(`${words} --dry-run`, [global], lost)
     assert.equal(said.slice(0, expected.length), expected, said)
     assert.deepEqual([status, written], [said.startsWith('kubectl') ? 2 : Number(said.startsWith('cannot')), ''])
@@ -113,21 +175,21 @@ for (const [name, words, global, expected, lost] of PREVIEWS) {
 const THREE = [{ key: 'd/app', order: '10' }, { key: 'd/db', order: '-1', ttl: '7s' }, { order: '9' }]
 const moves = (name: string) => `${name} c=, ${name} b=c, ${name} a=c`
 
-test('all move by their switch-order, the cluster that serves is told last, and resolvers get their time', () => {
+test('fleet switch follows switch-order, annotates the serving cluster last, and waits for the DNS TTL', () => {
   const { status, written } = run('--to c --yes', THREE)
   assert.deepEqual([status, written], [0, [moves('db'), 'slept 7', moves('shop'), moves('app')].join(', ')])
 })
 
-test('those that are named move in that order, and no others', () => {
+test('fleet switch moves only the named GlobalServices, in the given order', () => {
   assert.equal(run('--to c d/app d/shop --yes', THREE).written, `${moves('app')}, ${moves('shop')}`)
 })
 
-test('if one cannot move, none does', () => {
+test('fleet switch moves nothing if one GlobalService cannot move', () => {
   const { status, written } = run('--to c --yes', [...THREE, { key: 'd/last', order: '99', endpoints: '' }])
   assert.deepEqual([status, written], [1, ''])
 })
 
-test('the name of a GlobalService does not become a flag', () => {
+test('fleet switch rejects a GlobalService name that looks like a flag', () => {
   const { status, said, written } = run('--to c --yes', [{ key: 'd/--all' }])
   assert.match(said, /the name of a GlobalService is refused/)
   assert.deepEqual([status, written], [2, ''])

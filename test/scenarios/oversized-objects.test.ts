@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A field that exceeds its limit is unknown. No decision may treat the part that was kept as the whole. */
+/**
+ * Tests objects with a field that exceeds its size limit in the cache. Such a field is unknown, so no decision may
+ * treat the truncated part as complete.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseGlobalService } from '../../src/fleet/parse-global-service.ts'
@@ -20,7 +23,7 @@ import { ScriptedApi } from '../sim/scripted-api.ts'
 const ADDRESS = '192.0.2.1'
 const HELD = { loadBalancer: { ingress: [{ ip: ADDRESS }] } }
 const createMap = (prefix = '') => Object.fromEntries(Array.from({ length: 200 }, (_, at) => [`${prefix}k${at}`, 'v']))
-/** Port 443 comes after the limit. */
+/** Port 443 comes after the limit of 1,000 ports, so it is truncated. */
 const MANY_PORTS = [...Array.from({ length: 1000 }, (_, at) => ({ port: 1000 + at })), { port: 443 }]
 const SHARES = { 'metallb.io/allow-shared-ip': 'key', 'metallb.io/loadBalancerIPs': ADDRESS }
 
@@ -44,7 +47,7 @@ function loadModel(...objects: readonly KubeObject[]) {
   return load(...objects).model ?? assert.fail('the configuration is invalid')
 }
 
-/** Returns the address and the refusal of each Service, decided in this order. */
+/** Allocates the Services in the given order, and returns the addresses and the error code of each. */
 function allocate(configuration: readonly KubeObject[], ...services: readonly Parts[]): readonly string[] {
   const ledger = new Ledger(loadModel(...configuration).pools)
   return services.map((parts) => {
@@ -58,25 +61,25 @@ const NOT_BARRED = [{ matchExpressions: [{ key: 'k199', operator: 'DoesNotExist'
 
 for (const [name, parts] of [
   ['labels', { metadata: { labels: createMap() } }],
-  ['annotations of ours', { metadata: { annotations: createMap('metallb.io/') } }],
+  ['MetalLB annotations', { metadata: { annotations: createMap('metallb.io/') } }],
   ['ports and a sharing key', { metadata: { annotations: SHARES }, spec: { ports: MANY_PORTS } }],
   [
     'selector entries and a sharing key',
     { metadata: { annotations: SHARES }, spec: { selector: createMap(), externalTrafficPolicy: 'Local' } },
   ],
 ] as const) {
-  test(`a Service with too many ${name} gets no address, and keeps the one that it has`, () => {
+  test(`a Service with too many ${name} gets no new address, but keeps an assigned one`, () => {
     assert.deepEqual(allocate([createPool()], parts), ['objectTooLarge'])
     assert.deepEqual(allocate([createPool()], { ...parts, status: HELD }), [`${ADDRESS} objectTooLarge`])
   })
 }
 
-test('a Service that shares with nobody gets an address with any number of ports and selector entries', () => {
+test('a Service without a sharing key gets an address with any number of ports and selector entries', () => {
   const spec = { ports: MANY_PORTS, selector: createMap(), externalTrafficPolicy: 'Local' }
   assert.deepEqual(allocate([createPool()], { spec }), [ADDRESS])
 })
 
-test('a port beyond the limit is never used by two Services on one address', () => {
+test('two Services never share an address on a port that was truncated from one of them', () => {
   const small = { metadata: { name: 'small', annotations: SHARES } }
   const large = { metadata: { annotations: SHARES }, spec: { ports: MANY_PORTS }, status: HELD }
   assert.deepEqual(allocate([createPool()], small, large), [ADDRESS, 'objectTooLarge'])
@@ -89,7 +92,7 @@ test('a Service with too many labels keeps its address in a pool that selects by
   assert.deepEqual(allocate([selecting], parts), [`${ADDRESS} objectTooLarge`])
 })
 
-test('a Namespace with too many labels neither opens a pool nor sends its Services to another one', () => {
+test("a Namespace with too many labels neither matches a pool's selector nor falls back to another pool", () => {
   const large = new Trimmer(NAMESPACES).trim({ metadata: { name: 'shop', labels: createMap() } })
   assert.ok(large)
   const selecting = createPool({ serviceAllocation: { namespaceSelectors: NOT_BARRED } })
@@ -102,26 +105,31 @@ test('a Namespace with too many labels neither opens a pool nor sends its Servic
 const MANY_ADDRESSES = { loadBalancer: { ingress: Array.from({ length: 300 }, () => ({ ip: ADDRESS })) } }
 
 for (const [name, parts, advertisement, expected] of [
-  ['labels that nothing selects by', { metadata: { labels: createMap() } }, {}, 'announced'],
-  ['labels to select by', { metadata: { labels: createMap() } }, { serviceSelectors: NOT_BARRED }, 'objectTooLarge'],
-  ['annotations of ours', { metadata: { annotations: createMap('fleet.metallb.io/') } }, {}, 'objectTooLarge'],
+  ['labels that no selector uses', { metadata: { labels: createMap() } }, {}, 'announced'],
+  [
+    "labels for an advertisement's selector",
+    { metadata: { labels: createMap() } },
+    { serviceSelectors: NOT_BARRED },
+    'objectTooLarge',
+  ],
+  ['MetalLB annotations', { metadata: { annotations: createMap('fleet.metallb.io/') } }, {}, 'objectTooLarge'],
   ['addresses', { status: MANY_ADDRESSES }, {}, 'objectTooLarge'],
   ['ports', { spec: { ports: MANY_PORTS } }, {}, 'announced'],
 ] as const) {
-  test(`a speaker's plan for a Service with too many ${name}, also from its checkpoint: ${expected}`, () => {
+  test(`the speaker's plan for a checkpointed Service with too many ${name} is ${expected}`, () => {
     const stored = JSON.parse(JSON.stringify(keptBySpeaker(createService({ status: HELD, ...parts }))))
     const holding = holdingOf(parse(stored), loadModel(createPool(), l2('a', advertisement)))
     assert.equal(holding.ok ? 'announced' : holding.silence.reason, expected)
   })
 }
 
-test('a Service of another class with too many addresses gets a Warning', () => {
+test('a Service of another class with too many addresses gets an objectTooLarge Warning event', () => {
   const service = parse(createService({ status: MANY_ADDRESSES }))
   const [event] = new Clashes(new Ledger([])).warningsOf({ service, isForeign: true })
   assert.equal(event?.reason, 'objectTooLarge')
 })
 
-test('the controller does not write a truncated status back', async () => {
+test('the controller patches the status without writing truncated fields back', async () => {
   const conditions = Array.from({ length: 40 }, (_, at) => ({ type: `example.com/c${at}`, status: 'True' }))
   const object = createService({ status: { ...MANY_ADDRESSES, conditions } })
   const condition = { status: 'False', reason: 'otherLoadBalancer', message: 'a' } as const
@@ -143,7 +151,7 @@ test('the controller does not write a truncated status back', async () => {
   })
 })
 
-test('a GlobalService with too large a spec is invalid, instead of getting the defaults', () => {
+test('a GlobalService with an oversized spec is invalid instead of falling back to defaults', () => {
   const spec = { strict: true, address: 'x'.repeat(50_000) }
   const object = new Trimmer(GLOBAL_SERVICES).trim({ metadata: { name: 'web' }, spec })
   const parsed = object && parseGlobalService(object)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** BFD ends BGP sessions and lets them come back, and does nothing else to them. */
+/**
+ * Tests how BFD affects BGP sessions: it closes them on a path failure and speeds up reconnection, and does not disturb
+ * them otherwise.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encode } from '../../src/bfd/codec.ts'
@@ -10,12 +13,12 @@ import * as bfd from './bfd-routers.ts'
 import type { Router as BgpRouter, RouterSession } from './bgp-speaker-world.ts'
 import { ETH0, lastOf, NODE, OUR_ASN, PeeringNode, PeeringWorld, PREFIX, TOR, torPeer } from './peering-world.ts'
 
-/** 100 ms, three of which may be lost. */
+/** BFD timers of the tests: an interval of 100 ms and a detect multiplier of 3. */
 const FAST = { transmitInterval: 100, receiveInterval: 100, detectMultiplier: 3 }
 const DETECT_MS = 300
 const fast = (spec: object = {}): KubeObject => profile('fast', { ...FAST, ...spec })
 const WITH_BFD = { bfdProfile: 'fast' }
-/** The router's end. */
+/** Builds the BFD session configuration for the router's side. */
 const theirs = (fields: object = {}) => bfd.need(NODE, {}, { local: TOR, ...fields })
 
 type Scene = Readonly<{
@@ -26,7 +29,7 @@ type Scene = Readonly<{
   far: bfd.Router
 }>
 
-/** A node and a router, whose end of BFD waits for `configure`. */
+/** Starts a node and a router. The router's BFD stays inactive until the test calls `configure`. */
 async function scene(spec: object = {}, config: object = {}, ...more: readonly KubeObject[]): Promise<Scene> {
   const world = new PeeringWorld(fast(), torPeer({ ...WITH_BFD, ...spec }), ...more)
   const router = await world.router(TOR, config)
@@ -35,28 +38,28 @@ async function scene(spec: object = {}, config: object = {}, ...more: readonly K
   return { world, node, tor: router.of(NODE), router, far }
 }
 
-/** BGP is up, and BFD as well. */
+/** Starts a node and a router, and waits until both BGP and BFD are up. */
 async function watched(spec: object = {}, config: object = {}, ...more: readonly KubeObject[]): Promise<Scene> {
   const all = await scene(spec, config, ...more)
   all.far.configure(theirs())
   const isUp = () => all.node.bfdStates().includes('Up') && all.tor.prefixes.includes(PREFIX)
-  await all.world.until(isUp, 60_000, 'both are up')
+  await all.world.until(isUp, 60_000, 'BGP and BFD are up')
   return all
 }
 
-/** Its second session has the route. */
+/** Reports whether the router's second BGP session is established and has the route. */
 const isBack = ({ log, prefixes }: RouterSession) =>
   log.filter((line) => line === 'up').length === 2 && prefixes.includes(PREFIX)
 
-/** Nothing of BFD passes any more; TCP does. */
+/** Drops all BFD packets between the node and the router, while TCP still passes. */
 const cut = ({ world }: Scene) => world.datagrams.partition([NODE], [TOR])
-/** BFD and BGP: nothing passes any more. */
+/** Drops all BFD and BGP traffic between the node and the router. */
 const unplug = (all: Scene) => {
   cut(all)
   all.world.bgp.network.partition([NODE], [TOR])
 }
 
-test('BFD down: Cease/BFD Down in the detection time, and up again lets it reconnect at once', async () => {
+test('a BFD failure closes the BGP session with Cease/BFD Down within the detection time, and recovery reconnects it', async () => {
   const all = await watched()
   const { world, node, tor } = all
   cut(all)
@@ -65,11 +68,11 @@ test('BFD down: Cease/BFD Down in the detection time, and up again lets it recon
   assert.match(tor.log.join('\n'), /down: the peer says: Cease: BFD down/i)
   assert.match(node.story.join('\n'), /down tor: BFD: /)
   world.datagrams.heal()
-  await world.until(() => node.bfdStates().includes('Up') && isBack(tor), 5000, 'both are back')
+  await world.until(() => node.bfdStates().includes('Up') && isBack(tor), 5000, 'BGP and BFD are up again')
   await node.stop()
 })
 
-test('BFD comes up: who waits for its next dial need not', async () => {
+test('BGP reconnects without waiting for connectTime when BFD comes up', async () => {
   const all = await watched({ connectTime: '600s' })
   const { world, node, tor } = all
   world.bgp.network.partition([NODE], [TOR])
@@ -79,24 +82,24 @@ test('BFD comes up: who waits for its next dial need not', async () => {
   world.bgp.network.heal()
   world.datagrams.heal()
   await world.until(() => node.bfdStates().includes('Up'), 3000, 'BFD is up')
-  await world.until(() => isBack(tor), 3000, 'BGP follows it')
+  await world.until(() => isBack(tor), 3000, 'BGP is re-established')
   await node.stop()
 })
 
-test('without strictStart BGP comes up without BFD', async () => {
+test('without strictStart, BGP comes up while BFD is down', async () => {
   const { world, node, tor } = await scene()
-  await world.until(() => tor.prefixes.includes(PREFIX), 10_000, 'the route is there')
+  await world.until(() => tor.prefixes.includes(PREFIX), 10_000, 'the router has the route')
   assert.deepEqual(node.bfdStates(), ['Down'])
   await node.stop()
 })
 
-test('strictStart: no dial before BFD is up, one at once then, and none after it went down', async () => {
+test('with strictStart, BGP dials only while BFD is up', async () => {
   const all = await scene({}, {}, fast({ strictStart: true }))
   const { world, node, tor, far } = all
   await world.pass(10_000)
   assert.deepEqual([node.sockets.dials.length, node.state()], [0, 'waitsForBfd'])
   far.configure(theirs())
-  await world.until(() => tor.prefixes.includes(PREFIX), 4000, 'the route is there')
+  await world.until(() => tor.prefixes.includes(PREFIX), 4000, 'the router has the route')
   await world.pass(DETECT_MS)
   cut(all)
   await world.until(() => node.state() === 'waitsForBfd' && !node.isUp(), DETECT_MS + 50, 'the session is closed')
@@ -104,47 +107,47 @@ test('strictStart: no dial before BFD is up, one at once then, and none after it
   await world.pass(30_000)
   assert.equal(node.sockets.dials.length, dials)
   world.datagrams.heal()
-  await world.until(() => isBack(tor), 4000, 'the route is there again')
+  await world.until(() => isBack(tor), 4000, 'the router has the route again')
   await node.stop()
 })
 
-test('the router switches BFD off: BGP stays up', async () => {
+test('BGP stays up when the router disables BFD', async () => {
   const { world, node, tor, far } = await watched()
   far.configure()
-  await world.until(() => !node.bfdStates().includes('Up'), 1000, 'BFD is down here')
+  await world.until(() => !node.bfdStates().includes('Up'), 1000, 'BFD is down on the node')
   await world.pass(10_000)
   assert.deepEqual([node.story, tor.log], [['up tor'], ['up']])
   await node.stop()
 })
 
-test('the router hears nothing for a moment, and BGP is back before we miss its BFD: that ends nothing more', async () => {
+test('a late BFD timeout does not close a BGP session that the router has already re-established', async () => {
   const { world, node, tor, far } = await watched()
   world.datagrams.setLoss(NODE, TOR, 1)
-  await world.until(() => far.isUp === false, DETECT_MS + 50, 'the router misses us')
+  await world.until(() => far.isUp === false, DETECT_MS + 50, "the router's BFD is down")
   world.datagrams.setLoss(NODE, TOR, 0)
   tor.session.stop({ kind: 'drain', text: '' })
   tor.session.start()
-  await world.until(() => node.ups() === 2, 200, 'BGP is back')
-  assert.deepEqual(node.bfdStates(), ['Up'], 'as far as we know')
+  await world.until(() => node.ups() === 2, 200, 'BGP is re-established')
+  assert.deepEqual(node.bfdStates(), ['Up'], 'the node must not have detected the BFD failure yet')
   await world.until(() => !node.bfdStates().includes('Up'), DETECT_MS, 'BFD is down')
-  await world.until(() => node.bfdStates().includes('Up') && far.isUp === true, 3000, 'BFD is back')
+  await world.until(() => node.bfdStates().includes('Up') && far.isUp === true, 3000, 'BFD is up again')
   await world.pass(5000)
   assert.deepEqual([node.isUp(), node.ups()], [true, 2])
   await node.stop()
 })
 
-/** BGP has just come up again, and BFD falls silent before its next packet: so it does when FRR replaces its session. */
+/** Re-establishes BGP and blocks BFD before its next packet. This also happens when FRR replaces its BFD session. */
 async function silentAfterBgp(): Promise<Scene> {
   const all = await watched()
   await all.world.pass(2000)
   cut(all)
   all.tor.session.stop({ kind: 'drain', text: '' })
   all.tor.session.start()
-  await all.world.until(() => all.node.ups() === 2, 150, 'BGP is back')
+  await all.world.until(() => all.node.ups() === 2, 150, 'BGP is re-established')
   return all
 }
 
-test('a cut right after BGP came up is noticed within a second, as TCP gets no answer either', async () => {
+test('a path failure right after BGP is established closes the session within a second, because TCP also fails', async () => {
   const all = await silentAfterBgp()
   unplug(all)
   await all.world.until(() => !all.node.isUp(), 1000, 'the session is closed')
@@ -152,7 +155,7 @@ test('a cut right after BGP came up is noticed within a second, as TCP gets no a
   await all.node.stop()
 })
 
-test('the same silence of BFD ends nothing while TCP gets answers, and BFD is back in time', async () => {
+test('a brief BFD outage right after BGP is established does not close the session while TCP works', async () => {
   const { world, node } = await silentAfterBgp()
   await world.pass(1200)
   world.datagrams.heal()
@@ -167,13 +170,13 @@ const without = (...addresses: readonly string[]) => ({
 })
 const GONE: readonly (readonly [string, object, readonly Link[]])[] = [
   ['the carrier is lost', {}, [{ ...ETH0, carrier: false }]],
-  ['our address is gone: eBGP', {}, [without(NODE)]],
-  ['our address is gone: iBGP', { peerASN: OUR_ASN }, [without(NODE)]],
-  ['the sourceAddress is gone', { sourceAddress: NODE }, [without(NODE)]],
-  ['the link is gone', {}, []],
+  ['the local address of an eBGP session is removed', {}, [without(NODE)]],
+  ['the local address of an iBGP session is removed', { peerASN: OUR_ASN }, [without(NODE)]],
+  ['the sourceAddress is removed', { sourceAddress: NODE }, [without(NODE)]],
+  ['the interface is deleted', {}, []],
 ]
 for (const [name, spec, links] of GONE) {
-  test(`${name}: the session is closed in the detection time`, async () => {
+  test(`the BGP session closes within the BFD detection time when ${name}`, async () => {
     const all = await watched(spec, 'peerASN' in spec ? { localAsn: OUR_ASN } : {})
     const { world, node } = all
     unplug(all)
@@ -183,33 +186,33 @@ for (const [name, spec, links] of GONE) {
     world.datagrams.heal()
     world.bgp.network.heal()
     node.links.replace([ETH0])
-    await world.until(() => node.isUp() && node.bfdStates().join() === 'Up', 60_000, 'both are back')
+    await world.until(() => node.isUp() && node.bfdStates().join() === 'Up', 60_000, 'BGP and BFD are up again')
     await node.stop()
   })
 }
 
 for (const [name, links] of [
   ['the carrier is lost', [{ ...ETH0, carrier: false }]],
-  ['the link is made anew', [{ ...ETH0, index: 9 }]],
+  ['the interface is recreated', [{ ...ETH0, index: 9 }]],
 ] as const) {
-  test(`${name} while the router's BFD begins anew: the session is closed in three seconds all the same`, async () => {
+  test(`the BGP session still closes after 3 s if ${name} while the router's BFD restarts`, async () => {
     const all = await watched()
     const { world, node, far } = all
     const up = far.said.at(-1)?.packet
     assert.ok(up)
     far.forge(NODE, encode({ ...up, state: 'Down', diag: 'neighborDown' }))
-    await world.until(() => !node.bfdStates().includes('Up'), 50, 'the router has begun anew')
+    await world.until(() => !node.bfdStates().includes('Up'), 50, "the router's BFD has restarted")
     cut(all)
     node.links.replace(links)
     await world.pass(2900)
-    assert.equal(node.isUp(), true, 'the router still may come back')
+    assert.equal(node.isUp(), true, 'the session must stay up during the grace period')
     await world.until(() => !node.isUp(), 200, 'the session is closed')
     assert.match(node.story.join('\n'), /down tor: BFD: the peer says it is down/)
     await node.stop()
   })
 }
 
-test('an interface that is made anew under its name has a session of its own', async () => {
+test('a recreated interface with the same name gets a new BFD session', async () => {
   const all = await watched()
   const { world, node } = all
   const before = [...node.peering.readings.bfd()][0]?.localDiscriminator
@@ -222,17 +225,21 @@ test('an interface that is made anew under its name has a session of its own', a
   await node.stop()
 })
 
-test('the profile is deleted, and it was the last one: BFD ends, and BGP does not', async () => {
+test('deleting the last BFDProfile ends BFD and keeps the BGP session', async () => {
   const { world, node, tor, far } = await watched()
   world.api.apply(torPeer())
   world.api.delete('BFDProfile', 'metallb-system', 'fast')
   await world.pass(10_000)
   assert.deepEqual([node.bfdStates(), node.story, tor.log], [[], ['up tor'], ['up']])
-  assert.deepEqual([far.isUp, far.reports.slice(1)], [false, []], 'the router was told that it is no failure')
+  assert.deepEqual(
+    [far.isUp, far.reports.slice(1)],
+    [false, []],
+    'the router must not treat the end of BFD as a failure',
+  )
   await node.stop()
 })
 
-test('the profile is changed: other intervals are agreed on, and nothing is reset', async () => {
+test('changing a BFDProfile renegotiates the intervals without resetting BFD or BGP', async () => {
   const { world, node, tor, far } = await watched()
   world.api.apply(fast({ transmitInterval: 200, receiveInterval: 200, detectMultiplier: 5 }))
   await world.pass(10_000)
@@ -242,7 +249,7 @@ test('the profile is changed: other intervals are agreed on, and nothing is rese
   await node.stop()
 })
 
-test('two peers at one address share a session, and both are closed', async () => {
+test('two BGPPeers with the same address share one BFD session, whose failure closes BGP', async () => {
   const second = torPeer({ ...WITH_BFD, peerPort: 1179 }, 'second')
   const all = await watched({}, {}, second)
   const { world, node } = all
@@ -253,7 +260,7 @@ test('two peers at one address share a session, and both are closed', async () =
   await node.stop()
 })
 
-test('no peer has a profile: the thread is not started', async () => {
+test('the BFD fast path is not started if no BGPPeer has a bfdProfile', async () => {
   const world = new PeeringWorld(fast(), torPeer())
   const node = await new PeeringNode(world).start()
   await world.pass(5000)
@@ -262,9 +269,13 @@ test('no peer has a profile: the thread is not started', async () => {
 })
 
 for (const [name, spec, link] of [
-  ['over one hop by default', {}, 'eth0'],
-  ['ebgpMultiHop: over several', { ebgpMultiHop: true }, null],
-  ['iBGP that is not on the link: over several', { peerASN: OUR_ASN, peerAddress: '198.51.100.1' }, null],
+  ['a BGPPeer uses single-hop BFD by default', {}, 'eth0'],
+  ['a BGPPeer with ebgpMultiHop uses multihop BFD', { ebgpMultiHop: true }, null],
+  [
+    'an iBGP peer that is not directly connected uses multihop BFD',
+    { peerASN: OUR_ASN, peerAddress: '198.51.100.1' },
+    null,
+  ],
 ] as const) {
   test(name, async () => {
     const { world, node } = await scene(spec)
@@ -279,12 +290,12 @@ for (const [name, spec, link] of [
 
 const isDown = (session: RouterSession) => lastOf(session) !== 'up'
 
-test('stopping is no failure of BFD: the log has no warning, and the router none either', async () => {
+test('stopping the speaker is not reported as a BFD failure by either side', async () => {
   const { node, tor, far, world } = await watched()
   const lines = node.lines.length
   far.reports.splice(0)
   const stopped = node.stop()
-  await world.until(() => isDown(tor), 5000, 'the router hears of it')
+  await world.until(() => isDown(tor), 5000, "the router's session is down")
   far.configure()
   await stopped
   await world.pass(1000)
@@ -298,7 +309,7 @@ test('stopping is no failure of BFD: the log has no warning, and the router none
 const RESTART = { gracefulRestart: { enabled: true } }
 const RESTARTABLE = { gracefulRestart: { restartSeconds: 120 } }
 
-test('graceful restart is agreed on: BFD down is a Hard Reset, so that the router keeps no routes', async () => {
+test('with graceful restart negotiated, a BFD failure sends a Hard Reset so that the router keeps no stale routes', async () => {
   const all = await watched(RESTART, RESTARTABLE)
   const { world, node, tor } = all
   cut(all)
@@ -308,19 +319,19 @@ test('graceful restart is agreed on: BFD down is a Hard Reset, so that the route
   await node.stop()
 })
 
-/** The router is back from a restart, and has not said End-of-RIB. */
+/** Restarts the router gracefully and waits until the session is re-established, without End-of-RIB from the router. */
 async function restarted(all: Scene): Promise<void> {
   const { world, node, tor } = all
   tor.session.stop({ kind: 'handover', text: '' })
   tor.session.start()
-  await world.until(() => node.ups() === 2, 60_000, 'the session is back')
-  assert.deepEqual(staleOf(node), ['ipv4'], 'until its End-of-RIB')
+  await world.until(() => node.ups() === 2, 60_000, 'the session is re-established')
+  assert.deepEqual(staleOf(node), ['ipv4'], 'routes must stay stale until End-of-RIB')
   await world.pass(DETECT_MS)
 }
 const staleOf = (node: PeeringNode) => [...node.peering.readings.peers()][0]?.session.stale
 const isBfdUp = (node: PeeringNode) => node.bfdStates().includes('Up')
 
-test('the router restarts gracefully, and BFD with it (C=0): the session that came back stays, and BFD counts again', async () => {
+test("a BFD failure (C=0) right after a router's graceful restart is tolerated once, and a later one closes the session", async () => {
   const all = await watched(RESTART, RESTARTABLE)
   const { world, node } = all
   await restarted(all)
@@ -329,20 +340,24 @@ test('the router restarts gracefully, and BFD with it (C=0): the session that ca
   await world.pass(1000)
   assert.deepEqual([node.isUp(), node.ups()], [true, 2])
   world.datagrams.heal()
-  await world.until(() => isBfdUp(node), 5000, 'BFD is back')
+  await world.until(() => isBfdUp(node), 5000, 'BFD is up again')
   await world.pass(20_000)
   assert.deepEqual([node.isUp(), node.ups(), staleOf(node)], [true, 2, ['ipv4']])
   unplug(all)
-  await world.until(() => !node.isUp(), DETECT_MS + 50, 'BFD counts again, also before End-of-RIB')
+  await world.until(
+    () => !node.isUp(),
+    DETECT_MS + 50,
+    'the second BFD failure closes the session, even before End-of-RIB',
+  )
   assert.match(node.story.at(-1) ?? '', /down tor: BFD: /)
   await node.stop()
 })
 
 for (const [name, isSaid, limitMs] of [
-  ['the router says End-of-RIB', true, 1000],
-  ['it takes too long', false, 11_000],
+  ['the router sends End-of-RIB', true, 1000],
+  ['the grace period expires', false, 11_000],
 ] as const) {
-  test(`BFD with C=0 goes down after a graceful restart and does not come back: ${name}, and that ends the session`, async () => {
+  test(`if BFD (C=0) stays down after a router's graceful restart, the session closes when ${name}`, async () => {
     const all = await watched(RESTART, RESTARTABLE)
     const { world, node, tor } = all
     await restarted(all)
@@ -358,40 +373,40 @@ for (const [name, isSaid, limitMs] of [
   })
 }
 
-/** The router's last packet says that its forwarding goes on without what speaks BGP; then nothing comes any more. */
+/** Sends a last BFD packet with the Control Plane Independent (C) bit from the router, and then blocks BFD. */
 async function cutIndependent(all: Scene): Promise<void> {
   const { world, node, far } = all
   const last = far.said.at(-1)?.packet
   assert.ok(last)
   far.forge(NODE, encode({ ...last, controlPlaneIndependent: true }))
   const isHeard = () => [...node.peering.readings.bfd()][0]?.remoteControlPlaneIndependent === true
-  await world.until(isHeard, 50, 'the C bit is seen')
+  await world.until(isHeard, 50, 'the C bit is received')
   cut(all)
 }
 
 // RFC 5882 §4.3.1 and §4.3.2.
 for (const [bit, cutOff, stale] of [
-  ['C=1: the restart is over', cutIndependent, []],
-  ['C=0: the restart goes on', cut, ['ipv4']],
+  ['C=1 aborts the restart', cutIndependent, []],
+  ['C=0 keeps the stale routes', cut, ['ipv4']],
 ] as const) {
-  test(`BFD goes down while the router restarts gracefully, and is not back yet, with ${bit}`, async () => {
+  test(`while a router restarts gracefully, a BFD failure with ${bit}`, async () => {
     const all = await watched(RESTART, RESTARTABLE)
     const { world, node, tor } = all
     tor.session.stop({ kind: 'handover', text: '' })
-    await world.until(() => !node.isUp(), 1000, 'the router is gone')
+    await world.until(() => !node.isUp(), 1000, 'the session is down')
     assert.deepEqual([staleOf(node), isBfdUp(node)], [['ipv4'], true])
     await cutOff(all)
     await world.until(() => !isBfdUp(node), DETECT_MS + 50, 'BFD is down')
     assert.deepEqual(staleOf(node), stale)
     tor.session.start()
-    await world.until(() => node.ups() === 2, 60_000, 'BGP comes back without BFD')
+    await world.until(() => node.ups() === 2, 60_000, 'BGP is re-established without BFD')
     await world.pass(20_000)
-    assert.deepEqual([node.isUp(), node.ups()], [true, 2], 'and stays, as after any other start')
+    assert.deepEqual([node.isUp(), node.ups()], [true, 2], 'BGP must stay up without BFD, as after any other start')
     await node.stop()
   })
 }
 
-test('BFD with C=1 goes down when the router is back from a restart: that ends the session at once, for good', async () => {
+test("a BFD failure with C=1 after a router's graceful restart closes the session immediately with a Hard Reset", async () => {
   const all = await watched(RESTART, RESTARTABLE)
   const { world, node, tor } = all
   await restarted(all)
@@ -399,8 +414,8 @@ test('BFD with C=1 goes down when the router is back from a restart: that ends t
   await world.until(() => !node.isUp(), DETECT_MS + 50, 'the session is closed')
   assert.match(node.story.at(-1) ?? '', /down tor: BFD: /)
   assert.deepEqual(staleOf(node), [])
-  await world.until(() => lastOf(tor) !== 'up', 50, 'the router hears of it')
+  await world.until(() => lastOf(tor) !== 'up', 50, "the router's session is down")
   assert.match(lastOf(tor), /BFD down/i)
-  assert.deepEqual(tor.session.view().stale, [], 'a Hard Reset: it keeps no routes')
+  assert.deepEqual(tor.session.view().stale, [], 'the router must keep no stale routes after a Hard Reset')
   await node.stop()
 })

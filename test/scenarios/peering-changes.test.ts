@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What sessions do when the world around them changes: nodes, addresses, routers on links, restarts, configurations. */
+/**
+ * Tests how BGP sessions react to changes of nodes, addresses, unnumbered neighbors and configuration, and to restarts.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bgp, pool, profile } from '../model/objects.ts'
@@ -19,7 +21,7 @@ import {
   torPeer,
 } from './peering-world.ts'
 
-test('nodeSelectors: the own node’s labels open and close the session', async () => {
+test("a change of the local Node's labels opens and closes the session of a BGPPeer with nodeSelectors", async () => {
   const world = new PeeringWorld(torPeer({ nodeSelectors: [{ matchLabels: { rack: 'a' } }] }))
   const tor = (await world.router(TOR)).of(NODE)
   const node = await new PeeringNode(world).start()
@@ -35,17 +37,17 @@ test('nodeSelectors: the own node’s labels open and close the session', async 
   await node.stop()
 })
 
-test('a change to one peer touches that session alone', async () => {
+test('editing one BGPPeer resets only its session', async () => {
   const world = new PeeringWorld(torPeer(), spinePeer())
   const [tor, spine] = [(await world.router(TOR)).of(NODE), (await world.router(SPINE)).of(NODE)]
   const node = await new PeeringNode(world).start()
   const haveIt = () => [tor, spine].every(({ prefixes }) => prefixes.length === 1)
-  await world.until(haveIt, 60_000, 'both have the route')
+  await world.until(haveIt, 60_000, 'both routers have the route')
   world.api.apply(torPeer({ holdTime: '30s' }))
   await world.until(
     () => tor.log.filter((line) => line === 'up').length === 2 && haveIt(),
     60_000,
-    'the session is back',
+    'the session is re-established',
   )
   assert.deepEqual([spine.log, spine.updates.filter(({ reach }) => reach.length > 0).length], [['up'], 1])
   await node.stop()
@@ -53,20 +55,24 @@ test('a change to one peer touches that session alone', async () => {
 
 const ELSEWHERE = { ...ETH0, addresses: [] }
 
-test('the node loses its address: a Hard Reset, so that the router keeps no routes to it', async () => {
+test("losing the session's local address sends a Hard Reset so that the router keeps no stale routes", async () => {
   const restart = { gracefulRestart: { restartSeconds: 120 } }
   const { world, node, tor } = await connected({ enableGracefulRestart: true }, restart)
   node.links.replace([ELSEWHERE])
-  await world.until(() => tor.log.length > 1, 100, 'the router hears of it')
+  await world.until(() => tor.log.length > 1, 100, "the router's session is down")
   assert.match(tor.log[1] ?? '', /hard reset/)
   await node.stop()
 })
 
-test('the node loses its address: the router is dialled as soon as there is an address again', async () => {
+test('a speaker redials a BGPPeer as soon as its lost local address returns', async () => {
   const { world, node, tor } = await connected({ connectTime: '600s' })
   node.links.replace([{ ...ETH0, addresses: ETH0.addresses.slice(0, 1) }])
   node.links.replace([{ ...ETH0, name: 'br0', index: 3 }])
-  assert.equal(node.isUp(), true, 'another address has gone, and ours has only moved')
+  assert.equal(
+    node.isUp(),
+    true,
+    'the session must survive the removal of another address and a move of the local address to another interface',
+  )
   world.bgp.network.partition([NODE], [TOR])
   node.links.replace([ELSEWHERE])
   await world.pass(20_000)
@@ -75,18 +81,22 @@ test('the node loses its address: the router is dialled as soon as there is an a
   tor.session.start()
   assert.equal(node.isUp(), false)
   node.links.replace([ETH0])
-  await world.until(() => node.ups() === 2, 1000, 'the session is back')
+  await world.until(() => node.ups() === 2, 1000, 'the session is re-established')
   await node.stop()
 })
 
-test('sourceAddress: a node without it does not dial and has no series; it dials when the address comes', async () => {
+test('a speaker dials a BGPPeer, and starts exporting its metrics, only when the node has the sourceAddress', async () => {
   const world = new PeeringWorld(torPeer({ sourceAddress: NODE }))
   const tor = (await world.router(TOR)).of(NODE)
   const node = await new PeeringNode(world, { links: [ELSEWHERE] }).start()
   await world.pass(10_000)
   assert.deepEqual([node.state(), node.sockets.dials], ['sourceAddressMissing', []])
   assert.doesNotMatch(node.metrics.render(), /^metallb_bgp_\w+\{/m)
-  assert.deepEqual(node.speaker.view.configuration.problems, [], 'that is no error of the configuration')
+  assert.deepEqual(
+    node.speaker.view.configuration.problems,
+    [],
+    'a missing sourceAddress must not be a configuration error',
+  )
   node.links.replace([ETH0])
   await world.until(() => tor.prefixes.includes(PREFIX), 10_000, 'the router has the route')
   assert.equal(node.sockets.dials.at(-1)?.from, NODE)
@@ -94,18 +104,18 @@ test('sourceAddress: a node without it does not dial and has no series; it dials
   await world.pass(1000)
   assert.equal(node.story.at(-1), `down tor: this node no longer has the address ${NODE}`)
   await world.pass(60_000)
-  assert.equal(node.sockets.dials.length, 1, 'and is not dialled again')
+  assert.equal(node.sockets.dials.length, 1, 'the peer must not be dialled again')
   assert.match(node.metrics.render(), /^metallb_bgp_session_up\{peer="10\.0\.0\.1:179"\} 0$/m)
   await node.stop()
 })
 
-/** What this node does for the one Service there is, by its ServiceBGPStatus and by the log. */
+/** Returns how the node announces the test Service, according to its ServiceBGPStatus and its log events. */
 const announced = (node: PeeringNode) => [
   node.answers.get('default/web')?.peers ?? 'none',
   node.events().filter((event) => event === 'serviceAnnounced' || event === 'serviceWithdrawn'),
 ]
 
-test('who has the sourceAddress of no peer announces nothing, and says so; with the address it announces', async () => {
+test('a node announces a Service only while it has the sourceAddress of a BGPPeer, and reports the reason otherwise', async () => {
   const world = new PeeringWorld(torPeer({ sourceAddress: NODE }))
   const tor = (await world.router(TOR)).of(NODE)
   const node = await new PeeringNode(world, { links: [ELSEWHERE] }).start()
@@ -122,7 +132,7 @@ test('who has the sourceAddress of no peer announces nothing, and says so; with 
   await node.stop()
 })
 
-test('one peer of two that is for another node is not among those that hear of a Service', async () => {
+test('ServiceBGPStatus omits a BGPPeer whose sourceAddress belongs to another node', async () => {
   const world = new PeeringWorld(torPeer({ sourceAddress: '10.0.0.12' }), spinePeer())
   const spine = (await world.router(SPINE)).of(NODE)
   const node = await new PeeringNode(world).start()
@@ -131,7 +141,7 @@ test('one peer of two that is for another node is not among those that hear of a
   await node.stop()
 })
 
-test('sourceAddress, edited to one of another node: the session ends', async () => {
+test("editing sourceAddress to another node's address closes the session", async () => {
   const { world, node, tor } = await connected()
   world.api.apply(torPeer({ sourceAddress: '10.0.0.12' }))
   await world.until(() => tor.log.at(-1) !== 'up', 100, 'the session is closed')
@@ -144,7 +154,7 @@ const HEARD = 'fe80::1'
 const unnumbered = (spec: object = {}) => torPeer({ peerAddress: '', interface: 'eth0', ...spec })
 const BOTH = { families: ['ipv4', 'ipv6'], extendedNextHop: true } as const
 
-test('unnumbered: waits for a router, and stays when it falls silent; a new one gets a session beside it', async () => {
+test('an unnumbered BGPPeer waits for a router advertisement, keeps the session when they stop, and adds one per new router', async () => {
   const world = new PeeringWorld(unnumbered())
   const tor = (await world.router(HEARD, BOTH, [NODE_LOCAL])).of(NODE_LOCAL)
   const other = (await world.router('fe80::2', BOTH, [NODE_LOCAL])).of(NODE_LOCAL)
@@ -159,17 +169,21 @@ test('unnumbered: waits for a router, and stays when it falls silent; a new one 
   node.routers.hear('eth0', 'fe80::2')
   await world.until(() => other.prefixes.includes(PREFIX), 60_000, 'the other router has the route')
   world.api.apply(...service('later', ['192.0.2.9']))
-  await world.until(() => [tor, other].every(({ prefixes }) => prefixes.length === 2), 1000, 'both have both')
+  await world.until(
+    () => [tor, other].every(({ prefixes }) => prefixes.length === 2),
+    1000,
+    'both routers have both routes',
+  )
   assert.deepEqual([tor.log, other.log], [['up'], ['up']])
   tor.session.stop({ kind: 'drain', text: '' })
-  await world.until(() => tor.log.length > 1, 1000, 'the first has ended its session')
+  await world.until(() => tor.log.length > 1, 1000, 'the first router has closed its session')
   await world.pass(1000)
-  assert.deepEqual(node.story, ['up tor'], 'the BGPPeer has a session all the time')
+  assert.deepEqual(node.story, ['up tor'], 'the BGPPeer must have a session throughout')
   assert.match(node.metrics.render(), /^metallb_bgp_session_up\{peer="eth0:179"\} 1$/m)
   await node.stop()
 })
 
-test('unnumbered: strangers who say that they are routers end no session, and get few', async () => {
+test('spoofed router advertisements close no unnumbered session and create only a bounded number of new ones', async () => {
   const world = new PeeringWorld(unnumbered())
   const tor = (await world.router(HEARD, BOTH, [NODE_LOCAL])).of(NODE_LOCAL)
   const node = await new PeeringNode(world, { addresses: [NODE_LOCAL] }).start()
@@ -188,7 +202,7 @@ test('unnumbered: strangers who say that they are routers end no session, and ge
   await node.stop()
 })
 
-test('unnumbered: an interface that is missing is waited for', async () => {
+test('an unnumbered BGPPeer waits for its missing interface', async () => {
   const world = new PeeringWorld(unnumbered())
   const node = await new PeeringNode(world, { links: [] }).start()
   await world.pass(1000)
@@ -198,7 +212,7 @@ test('unnumbered: an interface that is missing is waited for', async () => {
   await node.stop()
 })
 
-test('the router ID stays when addresses come and go, and nothing is reset', async () => {
+test('the BGP router ID stays the same and no session resets when addresses are added and removed', async () => {
   const { world, node, tor } = await connected()
   const id = tor.session.view().received?.routerId
   node.links.replace([{ ...ETH0, addresses: [{ address: '10.0.0.99', prefixBits: 24 }, ...ETH0.addresses] }])
@@ -208,12 +222,12 @@ test('the router ID stays when addresses come and go, and nothing is reset', asy
   assert.deepEqual([tor.log, node.story], [['up'], ['up tor']])
   tor.session.stop({ kind: 'drain', text: '' })
   tor.session.start()
-  await world.until(() => node.ups() === 2, 60_000, 'the session is back')
+  await world.until(() => node.ups() === 2, 60_000, 'the session is re-established')
   assert.equal(tor.session.view().received?.routerId, id)
   await node.stop()
 })
 
-test('after a restart: the R bit, and End-of-RIB when everything was told', async () => {
+test('a restarted speaker sets the R bit and sends End-of-RIB after all routes', async () => {
   const restart = { gracefulRestart: { enabled: true } }
   const services = Array.from({ length: 50 }, (_, n) => service(`s${n}`, [`192.0.2.${n + 2}`])).flat()
   const { world, node, tor } = await connected(
@@ -221,9 +235,9 @@ test('after a restart: the R bit, and End-of-RIB when everything was told', asyn
     { gracefulRestart: { restartSeconds: 120 } },
     { objects: services },
   )
-  await world.until(() => tor.endsOfRib.length === 1, 1000, 'End-of-RIB is there')
+  await world.until(() => tor.endsOfRib.length === 1, 1000, 'the router has received End-of-RIB')
   const last = tor.updates.at(-1)
-  assert.deepEqual([last?.endOfRib, tor.prefixes.length], ['ipv4', 51], 'it is the last one')
+  assert.deepEqual([last?.endOfRib, tor.prefixes.length], ['ipv4', 51], 'End-of-RIB must be the last UPDATE')
   const said = tor.session.view().received?.capabilities.find(({ type }) => type === 'gracefulRestart')
   assert.equal(said?.type === 'gracefulRestart' && said.restarting, true)
   await node.stop()
@@ -231,32 +245,32 @@ test('after a restart: the R bit, and End-of-RIB when everything was told', asyn
 
 const INVALID = bgp('all', { aggregationLength: 33 })
 
-test('a configuration that is invalid at the start: no session before it is valid, and then everything', async () => {
+test('a speaker that starts with an invalid configuration opens no BGP session until it is valid', async () => {
   const world = new PeeringWorld(torPeer(), INVALID)
   const tor = (await world.router(TOR)).of(NODE)
   const node = await new PeeringNode(world).start()
   await world.pass(30_000)
   assert.deepEqual([node.state(), node.sockets.dials], ['none', []])
   world.api.apply(bgp('all'))
-  await world.until(() => tor.endsOfRib.length === 1, 10_000, 'everything was told')
+  await world.until(() => tor.endsOfRib.length === 1, 10_000, 'the router has received End-of-RIB')
   assert.deepEqual(tor.prefixes, [PREFIX])
   await node.stop()
 })
 
-test('a configuration that becomes invalid: sessions and routes stay, and Services still count', async () => {
+test('when the configuration becomes invalid, BGP sessions and routes stay and new Services are still announced', async () => {
   const { world, node, tor } = await connected()
   world.api.apply(INVALID, torPeer({ holdTime: '1s' }), profile('new', { detectMultiplier: 3 }))
   await world.pass(10_000)
   assert.deepEqual([tor.log, tor.prefixes], [['up'], [PREFIX]])
   world.api.apply(...service('new', ['192.0.2.2']))
-  await world.until(() => tor.prefixes.length === 2, 100, 'the new route is there')
+  await world.until(() => tor.prefixes.length === 2, 100, 'the router has the new route')
   await node.stop()
 })
 
 const listing = (announceClasses: readonly string[]) =>
   pool('gateways', ['198.51.100.0/24', '2001:db8::/64'], { announceClasses })
 
-test('a Service of another class has routes while a pool lists the class, in both families', async () => {
+test('a Service of another class is announced in both families while its pool lists the class in announceClasses', async () => {
   const gateway = service('gateway', ['198.51.100.7', '2001:db8::7'], { loadBalancerClass: 'example.com/gateway' })
   const objects = [listing([]), ...gateway]
   const { world, node, tor } = await connected(
@@ -265,7 +279,11 @@ test('a Service of another class has routes while a pool lists the class, in bot
     { objects },
   )
   const routed = (...more: readonly string[]) =>
-    world.until(() => tor.prefixes.toSorted().join() === [PREFIX, ...more].join(), 1000, `routes to ${more.join()}`)
+    world.until(
+      () => tor.prefixes.toSorted().join() === [PREFIX, ...more].join(),
+      1000,
+      `the router has exactly the additional routes ${more.join()}`,
+    )
   await world.pass(500)
   await routed()
   world.api.apply(listing(['example.com/gateway']))

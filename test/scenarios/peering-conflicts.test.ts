@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Another BGP daemon on the node, in simulated time. test/interop/bgp-conflict-cases.ts has real daemons. */
+/**
+ * Tests the detection of another BGP daemon on the node, in simulated time. test/interop/bgp-conflict-cases.ts uses
+ * real daemons.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Fault } from '../../src/lib/fault.ts'
@@ -10,7 +13,7 @@ const OTHER = { local: { address: NODE, port: 50_000 }, remote: { address: TOR, 
 const countWarnings = (node: PeeringNode) => node.events().filter((event) => event === 'bgpSessionConflict').length
 const readMessage = (node: PeeringNode) => [...sessionStates(node.peering.readings).values()][0]?.message ?? ''
 
-test('Peering is not ready while the old FRR has the session, and connects within a second of its end', async () => {
+test('the speaker is not ready while an old FRR holds the BGP session, and connects within a second after it closes', async () => {
   const world = new PeeringWorld(torPeer())
   await world.router(TOR)
   world.listForeignConnections = () => [OTHER]
@@ -24,7 +27,7 @@ test('Peering is not ready while the old FRR has the session, and connects withi
   assert.deepEqual([node.peering.lack, readMessage(node)], [null, ''])
 })
 
-test('Peering sends no BFD to a peer with a conflict, and connects to its other peers', async () => {
+test('the speaker sends no BFD to a peer with a BGP session conflict, and connects to its other peers', async () => {
   const metadata = { ...torPeer().metadata, name: 'fast' }
   const profile = { apiVersion: 'metallb.io/v1beta1', kind: 'BFDProfile', metadata, spec: {} }
   const world = new PeeringWorld(profile, torPeer({ bfdProfile: 'fast' }), spinePeer())
@@ -37,7 +40,7 @@ test('Peering sends no BFD to a peer with a conflict, and connects to its other 
   await world.until(() => node.bfdStates().length === 1, 1000, 'BFD has started')
 })
 
-test('Peering checks again before a retry', async () => {
+test('the speaker checks for a BGP session conflict again before each retry', async () => {
   const world = new PeeringWorld(torPeer())
   const node = await new PeeringNode(world).start()
   await world.until(() => node.events().includes('sessionFailed'), 10_000, 'the first attempt has failed')
@@ -47,7 +50,7 @@ test('Peering checks again before a retry', async () => {
   assert.deepEqual([node.state(), node.sockets.dials.length, countWarnings(node)], ['bgpSessionConflict', 1, 1])
 })
 
-test('Peering sends no OPEN if the other daemon has connected while our dial was under way', async () => {
+test('the speaker sends no OPEN if another BGP daemon connected while the dial was in progress', async () => {
   const world = new PeeringWorld(torPeer())
   await world.router(TOR)
   const node = new PeeringNode(world)
@@ -61,7 +64,7 @@ test('Peering sends no OPEN if the other daemon has connected while our dial was
   )
 })
 
-test('Peering warns of a connection beside its session only if two checks find it, and keeps the session', async () => {
+test('the speaker keeps its BGP session and warns of a conflicting connection only if two checks find it', async () => {
   const { world, node } = await connected()
   const once = [[OTHER]]
   world.listForeignConnections = () => once.pop() ?? []
@@ -73,7 +76,7 @@ test('Peering warns of a connection beside its session only if two checks find i
   assert.match(readMessage(node), /the router may drop one of the two sessions/)
 })
 
-test('Peering connects if the connections cannot be listed, and reports once that it did not check', async () => {
+test('the speaker connects if it cannot list connections, and logs once that the conflict check was skipped', async () => {
   const world = new PeeringWorld(torPeer())
   await world.router(TOR)
   world.listForeignConnections = () => {

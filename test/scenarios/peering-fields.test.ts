@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Every field of BGPPeer and BGPAdvertisement from the object to what a router sees of it, and which edits of a BGPPeer
- * begin its session anew. What stands in TCP or in packets of BFD shows elsewhere: `password`, `vrf`, `ttlSecurityHops`
- * and `port` on the wire in test/interop/bgp-sessions-cases.ts and bgp-paths-cases.ts; `passwordSecret` in
- * src/model/load-peers.test.ts; `bfdProfile` and `ebgpMultiHop` in peering-bfd.test.ts; `passive` on the listener in
- * bgp-speaker-listener.test.ts; `disableMP`, `dynamicASN` and conversion in src/model/load-peers.test.ts.
+ * Tests every field of BGPPeer and BGPAdvertisement end to end, from the object to what the router receives, and which
+ * edits of a BGPPeer reset its session.
+ *
+ * Effects on TCP and BFD are tested elsewhere: `password`, `vrf`, `ttlSecurityHops` and `port` on the wire in
+ * test/interop/bgp-sessions-cases.ts and bgp-paths-cases.ts; `passwordSecret` in src/model/load-peers.test.ts;
+ * `bfdProfile` and `ebgpMultiHop` in peering-bfd.test.ts; `passive` on the listener in bgp-speaker-listener.test.ts;
+ * `disableMP`, `dynamicASN` and conversion in src/model/load-peers.test.ts.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -27,7 +29,7 @@ import {
   torPeer,
 } from './peering-world.ts'
 
-/** What the router sees, read from its side of the session, or how the node dials. */
+/** Reads the effect of a field, either from the router's side of the session or from the node's dial options. */
 type Seen = (tor: RouterSession, node: PeeringNode) => unknown
 const openOf: Seen = ({ session }) => session.view().received
 const field =
@@ -45,9 +47,12 @@ const dialled =
 
 const GRACEFUL = { type: 'gracefulRestart', restarting: true, notification: true, restartSeconds: 90 }
 const families = [{ family: 'ipv4', preserved: true }]
-/** For fields that have a test of their own below. */
+/** Marks a field whose effect is checked by a separate test. */
 const BELOW = null
-/** Field, its value, what the router is set up with, what is seen and where; whether an edit to it resets the session. */
+/**
+ * Field name, BGPPeer spec, router configuration, observer, expected value, and whether editing the field resets the
+ * session.
+ */
 const PEER_FIELDS: readonly (readonly [string, object, object, Seen | typeof BELOW, unknown, 'reset' | 'stays'])[] = [
   ['myASN', { myASN: 64_999 }, { remoteAs: 64_999 }, field('asn'), 64_999, 'reset'],
   ['localASN', { localASN: 64_998 }, { remoteAs: 64_998 }, field('asn'), 64_998, 'reset'],
@@ -108,14 +113,14 @@ const viewOf = (node: PeeringNode) => [...node.peering.readings.peers()].find(({
 
 for (const [name, spec, config, seen, expected, effect] of PEER_FIELDS) {
   if (seen !== BELOW) {
-    test(`BGPPeer ${name}: the router sees it`, async () => {
+    test(`BGPPeer ${name} takes effect on the session`, async () => {
       const { node, tor } = await connected(spec, config)
       assert.deepEqual(seen(tor, node), expected)
       await node.stop()
     })
   }
 
-  test(`BGPPeer ${name}, edited: the session ${effect === 'reset' ? 'begins anew' : 'stays'}`, async () => {
+  test(`editing BGPPeer ${name} ${effect === 'reset' ? 'resets the session' : 'stays'}`, async () => {
     const { world, node, tor } = await connected()
     world.api.apply(torPeer(spec))
     await world.pass(100)
@@ -128,7 +133,7 @@ for (const [name, spec, config, seen, expected, effect] of PEER_FIELDS) {
   })
 }
 
-test('BGPPeer peerAddress and peerPort, edited: the other router has the route, and the first one a Cease', async () => {
+test('editing BGPPeer peerAddress or peerPort sends Cease to the old router and dials the new endpoint', async () => {
   const { world, node, tor } = await connected()
   const other = (await world.router('10.0.0.3')).of(NODE)
   world.api.apply(torPeer({ peerAddress: '10.0.0.3' }))
@@ -140,7 +145,7 @@ test('BGPPeer peerAddress and peerPort, edited: the other router has the route, 
   await node.stop()
 })
 
-test('BGPPeer passive: nobody is dialled', async () => {
+test('a passive BGPPeer is never dialled', async () => {
   const world = new PeeringWorld(torPeer({ passive: true }))
   const node = await new PeeringNode(world, { listen: { address: '::', port: 179 } }).start()
   await world.pass(10_000)
@@ -149,7 +154,7 @@ test('BGPPeer passive: nobody is dialled', async () => {
   await node.stop()
 })
 
-test('BGPPeer passive without --bgp-listen: there can be no session, and that is said wherever people look', async () => {
+test('a passive BGPPeer without --bgp-listen is reported as notListening in its state, warnings and events', async () => {
   const world = new PeeringWorld(torPeer({ passive: true }))
   const node = await new PeeringNode(world).start()
   await world.pass(10_000)
@@ -165,7 +170,7 @@ test('BGPPeer passive without --bgp-listen: there can be no session, and that is
   await node.stop()
 })
 
-test('BGPPeer password: it is that of the dial, and a router without it does not answer', async () => {
+test('BGPPeer password is used as the TCP MD5 key, so a router without it never connects', async () => {
   const world = new PeeringWorld(torPeer({ password: 'secret' }))
   const tor = (await world.router(TOR)).of(NODE)
   const node = await new PeeringNode(world).start()
@@ -174,7 +179,7 @@ test('BGPPeer password: it is that of the dial, and a router without it does not
   await node.stop()
 })
 
-test('BGPPeer nodeSelectors: of two peers only the one that selects this node is dialled and has a session', async () => {
+test('only the BGPPeer whose nodeSelectors match the node is dialled', async () => {
   const world = new PeeringWorld(
     torPeer({ nodeSelectors: [host('iris1')] }),
     spinePeer({ nodeSelectors: [host('iris2')] }),
@@ -186,18 +191,18 @@ test('BGPPeer nodeSelectors: of two peers only the one that selects this node is
   await world.pass(60_000)
   assert.deepEqual([spine.log, node.state('spine'), dialledBy(node)], [[], 'none', [TOR]])
   world.api.apply(torPeer({ nodeSelectors: [host('iris2')] }), spinePeer({ nodeSelectors: [host('iris1')] }))
-  await world.until(() => spine.prefixes.includes(PREFIX), 60_000, 'the other one has the route')
+  await world.until(() => spine.prefixes.includes(PREFIX), 60_000, 'the other router has the route')
   assert.match(tor.log.at(-1) ?? '', /^down: the peer says: Cease/)
   assert.deepEqual([node.state('tor'), dialledBy(node)], ['none', [TOR, SPINE]])
   await node.stop()
 })
 
-/** Whom it has dialled, each once. */
+/** Returns the distinct addresses that the node has dialled. */
 function dialledBy({ sockets }: PeeringNode): string[] {
   return [...new Set(sockets.dials.map(({ to }) => to.address))]
 }
 
-test('BGPPeer connectTime: after a dial that was refused so long to the next, less the quarter that jitter may take', async () => {
+test('BGPPeer connectTime sets the retry interval after a refused dial, reduced by up to 25 % jitter', async () => {
   for (const [connectTime, leastMs, mostMs] of [
     ['20s', 15_000, 20_000],
     ['60s', 45_000, 60_000],
@@ -209,20 +214,23 @@ test('BGPPeer connectTime: after a dial that was refused so long to the next, le
     )
   }
   const [first = 0, second = 0, third = 0] = await gapsBetweenDials({}, 3)
-  assert.ok(first <= 1000 + STEP_MS && second > first && third > second, `without it: ${first}, ${second}, ${third} ms`)
+  assert.ok(
+    first <= 1000 + STEP_MS && second > first && third > second,
+    `without connectTime: ${first}, ${second}, ${third} ms`,
+  )
 })
 
-/** How exactly a dial is seen. */
+/** Tolerance in milliseconds of the measured dial times. */
 const STEP_MS = 50
 
-/** Milliseconds from each dial to the next, where a host says at once that nobody listens. */
+/** Returns the milliseconds between successive dials to a host that refuses every connection. */
 async function gapsBetweenDials(spec: object, count: number): Promise<number[]> {
   const world = new PeeringWorld(torPeer(spec))
   world.bgp.peers.host([TOR])
   const node = await new PeeringNode(world).start()
   const times: number[] = []
   while (times.length <= count) {
-    await world.until(() => node.sockets.dials.length > times.length, 120_000, 'it dials')
+    await world.until(() => node.sockets.dials.length > times.length, 120_000, 'the node dials')
     times.push(world.clock.monotonicMs())
   }
   await node.stop()
@@ -236,8 +244,8 @@ for (const [spec, link, state] of [
   [{ ebgpMultiHop: true }, SEVERAL, 'Up'],
   [{ ebgpMultiHop: true }, ONE_HOP, 'Down'],
 ] as const) {
-  const way = link === SEVERAL ? 'several hops' : 'one hop'
-  test(`BGPPeer ${JSON.stringify(spec)}: BFD is ${state} with a router that has it over ${way}, and BGP is up all the same`, async () => {
+  const way = link === SEVERAL ? 'multihop' : 'single-hop'
+  test(`with BGPPeer spec ${JSON.stringify(spec)} and a ${way} BFD router, BFD is ${state} and BGP is up`, async () => {
     const bfdProfile = 'plain'
     const { world, node, tor } = await connected({ bfdProfile, ...spec }, {}, { objects: [profile(bfdProfile)] })
     world.bfdRouter(TOR).configure(need(NODE, {}, { local: TOR, link }))
@@ -250,7 +258,10 @@ for (const [spec, link, state] of [
 const SIX = [pool('v6', ['fd11::/120']), ...service('six', ['fd11::7'])]
 const route = (tor: RouterSession, prefix = PREFIX) => tor.routes.get(prefix)?.attributes
 const AS = (...asns: number[]) => [{ type: 'sequence', asns }]
-/** Field, the advertisement, further objects, the BGPPeer, and what the router then sees. */
+/**
+ * Case name, BGPAdvertisement spec, additional objects, BGPPeer spec, observer, and the value that the router must
+ * receive.
+ */
 const AD_FIELDS: readonly (readonly [
   string,
   object,
@@ -259,7 +270,7 @@ const AD_FIELDS: readonly (readonly [
   (tor: RouterSession) => unknown,
   unknown,
 ])[] = [
-  ['none of them', {}, [], {}, (tor) => route(tor), { origin: 'igp', asPath: AS(OUR_ASN) }],
+  ['no fields', {}, [], {}, (tor) => route(tor), { origin: 'igp', asPath: AS(OUR_ASN) }],
   [
     'communities',
     { communities: ['64500:7', 'large:1:2:3', 'vpn'] },
@@ -268,11 +279,18 @@ const AD_FIELDS: readonly (readonly [
     (tor) => [route(tor)?.communities, route(tor)?.largeCommunities],
     [[0xfbf4_0007, 0xfbf4_0008], ['1:2:3']],
   ],
-  ['localPref, on iBGP', { localPref: 300 }, [], { peerASN: OUR_ASN }, (tor) => route(tor)?.localPref, 300],
-  ['localPref, not on eBGP', { localPref: 300 }, [], {}, (tor) => route(tor)?.localPref, undefined],
+  ['localPref for an iBGP peer', { localPref: 300 }, [], { peerASN: OUR_ASN }, (tor) => route(tor)?.localPref, 300],
+  ['localPref for an eBGP peer', { localPref: 300 }, [], {}, (tor) => route(tor)?.localPref, undefined],
   ['med', { med: 50 }, [], {}, (tor) => route(tor)?.med, 50],
   ['asPrepend', { asPrepend: { count: 2 } }, [], {}, (tor) => route(tor)?.asPath, AS(OUR_ASN, OUR_ASN, OUR_ASN)],
-  ['asPrepend of another AS', { asPrepend: { count: 1, asn: 7 } }, [], {}, (tor) => route(tor)?.asPath, AS(OUR_ASN, 7)],
+  [
+    'asPrepend with another AS',
+    { asPrepend: { count: 1, asn: 7 } },
+    [],
+    {},
+    (tor) => route(tor)?.asPath,
+    AS(OUR_ASN, 7),
+  ],
   ['aggregationLength', { aggregationLength: 24 }, [], {}, ({ prefixes }) => prefixes, ['192.0.2.0/24']],
   [
     'aggregationLengthV6',
@@ -298,15 +316,15 @@ const AD_FIELDS: readonly (readonly [
     ({ prefixes }) => prefixes,
     [PREFIX],
   ],
-  ['nodeSelectors: another node', { nodeSelectors: [host('iris2')] }, [], {}, ({ prefixes }) => prefixes, []],
-  ['nodeSelectors: this node', { nodeSelectors: [host('iris1')] }, [], {}, ({ prefixes }) => prefixes, [PREFIX]],
-  ['peers: another one', { peers: ['spine'] }, [], {}, ({ prefixes }) => prefixes, []],
-  ['peers: this one', { peers: ['tor'] }, [], {}, ({ prefixes }) => prefixes, [PREFIX]],
+  ['nodeSelectors for another node', { nodeSelectors: [host('iris2')] }, [], {}, ({ prefixes }) => prefixes, []],
+  ['nodeSelectors for this node', { nodeSelectors: [host('iris1')] }, [], {}, ({ prefixes }) => prefixes, [PREFIX]],
+  ['peers that names another peer', { peers: ['spine'] }, [], {}, ({ prefixes }) => prefixes, []],
+  ['peers that names this peer', { peers: ['tor'] }, [], {}, ({ prefixes }) => prefixes, [PREFIX]],
   ['serviceSelectors', { serviceSelectors: [{ matchLabels: { no: 'such' } }] }, [], {}, ({ prefixes }) => prefixes, []],
 ]
 
 for (const [name, spec, more, peer, seen, expected] of AD_FIELDS) {
-  test(`BGPAdvertisement: ${name}; an edit to it is an UPDATE, and resets nothing`, async () => {
+  test(`a BGPAdvertisement edited to set ${name} yields the expected routes without a session reset`, async () => {
     const { world, node, tor } = await connected(peer, {
       ...('peerASN' in peer && { localAsn: OUR_ASN }),
       families: ['ipv4', 'ipv6'],
@@ -319,13 +337,13 @@ for (const [name, spec, more, peer, seen, expected] of AD_FIELDS) {
   })
 }
 
-test('next hops of both families over IPv4 are those of the session’s link', async () => {
+test('a dual-stack session over IPv4 uses the addresses of its interface as next hops for both families', async () => {
   const { world, node, tor } = await connected(
     { dualStackAddressFamily: true },
     { families: ['ipv4', 'ipv6'] },
     { objects: SIX },
   )
-  await world.until(() => tor.prefixes.length === 2, 1000, 'both routes are there')
+  await world.until(() => tor.prefixes.length === 2, 1000, 'the router has both routes')
   assert.deepEqual([tor.routes.get(PREFIX)?.nextHops, tor.routes.get('fd11::7/128')?.nextHops], [[NODE], [NODE_SIX]])
   await node.stop()
 })

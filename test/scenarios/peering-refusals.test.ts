@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Routers that refuse our OPEN: what the next one offers, when, and what people are told. */
+/**
+ * Tests the BGP capability fallback against routers that reject the OPEN: which capabilities the next OPEN has, when it
+ * is sent, and what is reported to the user.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { omitsAllCapabilities, REFUSING_MS, REMEMBERED_MS } from '../../src/bgp/offer.ts'
@@ -8,7 +11,7 @@ import { sessionStates } from '../../src/programs/speaker/status/session-state.t
 import { fourOctetAs, type Habits, IPV4, IPV6, playRouter, REFRESH, RESTART, refusing } from '../bgp/odd-router.ts'
 import { type Fields, NODE, PeeringNode, PeeringWorld, THEIR_ASN, TOR, torPeer } from './peering-world.ts'
 
-/** The codes of the capabilities at each step, for a BGPPeer of both families. */
+/** Capability codes in the OPEN at each fallback step, for a dual-stack BGPPeer. */
 const [ALL, LESS, BASIC, BARE] = ['1 1 2 6 64 65 73', '1 1 2 65', '1 1 65', '']
 const MODERN = [IPV4, IPV6, REFRESH, RESTART, fourOctetAs(THEIR_ASN)]
 const RESTARTING = { gracefulRestart: { enabled: true } }
@@ -39,7 +42,10 @@ async function scene(first: Partial<Habits>, spec: object = {}, fields: Fields =
     .host([TOR])
     .listen({ local: { address: TOR, port: 179 }, peers, onStream, onFault: assert.fail })
   const node = await new PeeringNode(world, fields).start()
-  /** In steps of a second, which is faster than `until`. Resolves to the time that it took. */
+  /**
+   * Waits for the given number of established sessions and returns the elapsed milliseconds. It advances in steps of a
+   * second, which is faster than polling.
+   */
   const up = async (times: number, limitMs: number): Promise<number> => {
     let ms = 0
     for (; node.ups() < times || router.ups < times; ms += 1000) {
@@ -54,25 +60,29 @@ async function scene(first: Partial<Habits>, spec: object = {}, fields: Fields =
 }
 
 const SOON: readonly (readonly [string, Partial<Habits>, readonly string[]])[] = [
-  ['2/0 for the hostname', { refuses: refusing(73, '0200') }, [ALL, LESS]],
-  ['2/0 after its own OPEN', { refuses: refusing(73, '0200'), opensFirst: true }, [ALL, LESS]],
-  ['2/4 for extended messages', { refuses: refusing(6, '0204') }, [ALL, LESS]],
-  ['2/7 without data', { refuses: refusing(64, '0207') }, [ALL, LESS]],
-  ['2/7 with what we never offer', { refuses: refusing(73, '02074600') }, [ALL, LESS]],
-  ['a closed connection', { refuses: refusing(73, 'close') }, [ALL, LESS]],
-  ['2/0 for route refresh', { refuses: refusing(2, '0200') }, [ALL, LESS, BASIC]],
-  ['a closed connection for route refresh', { refuses: refusing(2, 'close') }, [ALL, LESS, BASIC]],
-  ['2/7 that names the hostname', { refuses: refusing(73, '020749020000') }, [ALL, '1 1 2 6 64 65']],
-  ['2/7 with the code alone', { refuses: refusing(6, '020706') }, [ALL, '1 1 2 64 65 73']],
-  ['2/7 that names two', { refuses: refusing(65, '020702004104') }, [ALL, '1 1 6 64 73']],
+  ['rejects the hostname capability with NOTIFICATION 2/0', { refuses: refusing(73, '0200') }, [ALL, LESS]],
+  ['sends NOTIFICATION 2/0 after its own OPEN', { refuses: refusing(73, '0200'), opensFirst: true }, [ALL, LESS]],
+  ['rejects extended messages with NOTIFICATION 2/4', { refuses: refusing(6, '0204') }, [ALL, LESS]],
+  ['sends NOTIFICATION 2/7 without data', { refuses: refusing(64, '0207') }, [ALL, LESS]],
+  ['sends NOTIFICATION 2/7 for a capability that was not offered', { refuses: refusing(73, '02074600') }, [ALL, LESS]],
+  ['closes the connection on the hostname capability', { refuses: refusing(73, 'close') }, [ALL, LESS]],
+  ['rejects route refresh with NOTIFICATION 2/0', { refuses: refusing(2, '0200') }, [ALL, LESS, BASIC]],
+  ['closes the connection on route refresh', { refuses: refusing(2, 'close') }, [ALL, LESS, BASIC]],
   [
-    '2/7 that names IPv6',
+    'names the hostname capability in NOTIFICATION 2/7',
+    { refuses: refusing(73, '020749020000') },
+    [ALL, '1 1 2 6 64 65'],
+  ],
+  ['sends NOTIFICATION 2/7 with only a capability code', { refuses: refusing(6, '020706') }, [ALL, '1 1 2 64 65 73']],
+  ['names two capabilities in NOTIFICATION 2/7', { refuses: refusing(65, '020702004104') }, [ALL, '1 1 6 64 73']],
+  [
+    'names IPv6 in NOTIFICATION 2/7',
     { refuses: (all) => (all.includes(IPV6) ? `0207${IPV6}` : undefined) },
     [ALL, '1 2 6 64 65 73'],
   ],
 ]
 for (const [name, habits, expected] of SOON) {
-  test(`${name}: the session is up within seconds`, async () => {
+  test(`the BGP capability fallback connects within 5 s to a router that ${name}`, async () => {
     const { node, opens, up } = await scene(habits)
     await up(1, 5000)
     assert.deepEqual(opens, expected)
@@ -81,12 +91,12 @@ for (const [name, habits, expected] of SOON) {
 }
 
 for (const [name, habits] of [
-  ['a wrong AS', { refuses: always('0202') }],
-  ['a wrong hold time', { refuses: always('0206') }],
+  ['NOTIFICATION 2/2 (Bad Peer AS)', { refuses: always('0202') }],
+  ['NOTIFICATION 2/6 (Unacceptable Hold Time)', { refuses: always('0206') }],
   ['Cease', { refuses: always('0605') }],
-  ['a connection that is closed after the router’s OPEN', { refuses: always('close'), opensFirst: true }],
+  ["a connection closed after the router's OPEN", { refuses: always('close'), opensFirst: true }],
 ] as const) {
-  test(`${name} changes nothing`, async () => {
+  test(`${name} does not trigger the BGP capability fallback`, async () => {
     const { world, node, opens } = await scene(habits)
     await world.clock.advance(3 * REFUSING_MS)
     assert.ok(opens.length > 5)
@@ -96,7 +106,7 @@ for (const [name, habits] of [
 }
 
 for (const answer of ['0204', 'close']) {
-  test(`a router that takes no capabilities (${answer}) gets none after a minute, and the session warns`, async () => {
+  test(`a router that rejects all capabilities (${answer}) gets an OPEN without any after a minute, and a warning is logged`, async () => {
     const { node, opens, up, message, warnings } = await scene(takesNone(answer))
     assert.ok((await up(1, REFUSING_MS + 20_000)) >= REFUSING_MS)
     assert.deepEqual([opens.slice(0, 3), opens.indexOf(BARE)], [[ALL, LESS, BASIC], opens.length - 1])
@@ -109,7 +119,7 @@ for (const answer of ['0204', 'close']) {
     await node.stop()
   })
 
-  test(`a new speaker does not wait that minute again (${answer}), and connects before it counts as ready`, async () => {
+  test(`the one-minute delay before an OPEN without capabilities is skipped if a peer speaker confirmed it (${answer})`, async () => {
     const { node, opens, up } = await scene(takesNone(answer), {}, VOUCHED)
     await up(1, 9000)
     assert.deepEqual(opens, [ALL, LESS, BASIC, BARE])
@@ -117,7 +127,7 @@ for (const answer of ['0204', 'close']) {
   })
 }
 
-test('what other speakers needed is not used for a router that takes more by now', async () => {
+test("a peer speaker's fallback to no capabilities is not used if the router now accepts some", async () => {
   const { node, opens, up } = await scene({ refuses: refusing(2, '0200') }, {}, VOUCHED)
   await up(1, 9000)
   assert.deepEqual([opens, omitsAllCapabilities(listOmitted(node))], [[ALL, LESS, BASIC], false])
@@ -125,7 +135,7 @@ test('what other speakers needed is not used for a router that takes more by now
   await node.stop()
 })
 
-test('a router that comes back just for the OPEN without capabilities keeps IPv6, each time', async () => {
+test('a router that recovers exactly at the OPEN without capabilities still gets a session with IPv6', async () => {
   const { node, router, up, warnings } = await scene({})
   await up(1, 5000)
   for (const times of [2, 3, 4]) {
@@ -142,7 +152,7 @@ test('a router that comes back just for the OPEN without capabilities keeps IPv6
   await node.stop()
 })
 
-test('what worked is kept for new sessions for a day, and no session ends to try more', async () => {
+test('a working capability set is reused for new sessions for a day, and no session is closed to try more', async () => {
   const { world, node, router, opens, up, message, warnings } = await scene({ refuses: refusing(73, '0200') })
   await up(1, 5000)
   assert.equal(message(), 'the router refused our OPEN, so we left out extended message, graceful restart, hostname')
@@ -160,7 +170,7 @@ test('what worked is kept for new sessions for a day, and no session ends to try
   await node.stop()
 })
 
-test('a router that restarts, and closes connections for 50 s, gets the OPEN that it had', async () => {
+test('a restarting router that closes connections for 50 s does not trigger the capability fallback', async () => {
   const { world, node, router, opens, up } = await scene({})
   await up(1, 5000)
   router.habits = { refuses: always('close') }
@@ -172,7 +182,7 @@ test('a router that restarts, and closes connections for 50 s, gets the OPEN tha
   await node.stop()
 })
 
-test('whenever a router stops closing connections, the session has what the BGPPeer asks for', async () => {
+test('the session has all requested capabilities however many connections the router closed before', async () => {
   for (const refusals of [1, 2, 3, 10, 11, 12, 13, 14, 15, 16, 17]) {
     let left = refusals
     const { node, router, up, warnings } = await scene(
@@ -181,19 +191,23 @@ test('whenever a router stops closing connections, the session has what the BGPP
     )
     await up(1, 3 * REFUSING_MS)
     const [view] = node.peering.readings.peers()
-    assert.deepEqual([view?.session.leftOut, warnings(), router.ups], [[], 0, 1], `after ${refusals} refusals`)
+    assert.deepEqual(
+      [view?.session.leftOut, warnings(), router.ups],
+      [[], 0, 1],
+      `after ${refusals} closed connections`,
+    )
     await node.stop()
   }
 })
 
-test('a router that refuses the hostname, and has graceful restart itself, keeps graceful restart', async () => {
+test('the capability fallback keeps graceful restart for a router that supports it but rejects the hostname', async () => {
   const { node, opens, up, warnings } = await scene({ refuses: refusing(73, '0200') }, RESTARTING)
   await up(1, 10_000)
   assert.deepEqual([opens.at(-1), warnings()], ['1 1 2 64 65', 0])
   await node.stop()
 })
 
-test('time in which the router cannot be reached does not count as refusals', async () => {
+test('time in which the router is unreachable does not count towards the capability fallback delay', async () => {
   const { world, node, opens } = await scene({ refuses: always('0200') })
   await world.clock.advance(10_000)
   world.bgp.network.partition([NODE], [TOR])
@@ -202,11 +216,11 @@ test('time in which the router cannot be reached does not count as refusals', as
   await world.clock.advance(REFUSING_MS - 5000)
   assert.ok(!opens.includes(BARE))
   await world.clock.advance(2 * REFUSING_MS)
-  assert.equal(opens[opens.indexOf(BARE) + 1], ALL, 'if nothing helps, everything is offered again')
+  assert.equal(opens[opens.indexOf(BARE) + 1], ALL, 'all capabilities must be offered again if no fallback works')
   await node.stop()
 })
 
-test('a router that simply lacks what the BGPPeer asks for causes a warning, too', async () => {
+test('a warning is also logged if the router does not support a capability that the BGPPeer requests', async () => {
   const { node, up, message, warnings } = await scene({ capabilities: [IPV4] }, RESTARTING)
   await up(1, 5000)
   assert.match(message() ?? '', /^the session lacks IPv6, graceful restart, which the BGPPeer asks for: /)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a router sees when a BGPPeer or a pool replaces another one. */
+/** Tests what a router receives when a BGPPeer or a pool is renamed with `metallb.io/replaces`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bgp, NAMESPACE, pool, replacing } from '../model/objects.ts'
@@ -18,7 +18,7 @@ import {
 
 const renamed = (spec: object = {}) => replacing(torPeer(spec, 'rack'), 'tor')
 
-test('a renamed BGPPeer and a renamed pool: the router hears nothing, and later routes reach it', async () => {
+test('renaming a BGPPeer and a pool sends no UPDATE and keeps the session, and later routes are still advertised', async () => {
   const many = Array.from({ length: 200 }, (_, at) => service(`s${at}`, [`192.0.2.${at + 10}`])).flat()
   const ad = bgp('all', { peers: ['tor'], ipAddressPools: ['v4'] })
   const { world, node, tor } = await connected({}, {}, { objects: [...many, ad] })
@@ -44,7 +44,7 @@ test('a renamed BGPPeer and a renamed pool: the router hears nothing, and later 
   await node.stop()
 })
 
-test('the new BGPPeer is deleted again: the old one gets the session back', async () => {
+test('deleting the replacement BGPPeer hands the session back to the original without a reset', async () => {
   const { world, node, tor } = await connected()
   world.api.apply(renamed())
   await world.until(() => node.isUp('rack'), 1000, 'the new BGPPeer has the session')
@@ -54,15 +54,19 @@ test('the new BGPPeer is deleted again: the old one gets the session back', asyn
   await node.stop()
 })
 
-test('more than the name is new: the session begins again, as after any such change', async () => {
+test('renaming a BGPPeer while also changing its hold time resets the session', async () => {
   const { world, node, tor } = await connected()
   world.api.apply(renamed({ holdTime: '30s' }))
-  await world.until(() => tor.log.length === 3 && tor.prefixes.includes(PREFIX), 60_000, 'the session is back')
+  await world.until(
+    () => tor.log.length === 3 && tor.prefixes.includes(PREFIX),
+    60_000,
+    'the session is re-established',
+  )
   assert.match(tor.log[1] ?? '', /configuration change/i)
   await node.stop()
 })
 
-test('the old name is used again for another router: each router gets only its own routes', async () => {
+test("reusing a renamed BGPPeer's old name for another router keeps the routes of both separate", async () => {
   const { world, node, tor } = await connected()
   const spine = (await world.router(SPINE)).of(NODE)
   world.api.apply(renamed())
@@ -75,7 +79,7 @@ test('the old name is used again for another router: each router gets only its o
   await node.stop()
 })
 
-test('a renamed BGPPeer on an interface keeps its sessions with all routers there', async () => {
+test('renaming an unnumbered BGPPeer keeps its sessions with all routers on the interface', async () => {
   const onLink = { peerAddress: '', interface: 'eth0' }
   const world = new PeeringWorld(torPeer(onLink))
   const places = ['fe80::1', 'fe80::2']

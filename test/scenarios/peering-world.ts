@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A node as the program runs it, with routers beside it, in simulated time: the real Speaker and Peering over objects of
- * an API server, and TCP, BFD, links and router advertisements in memory.
+ * Fixture of a BGP speaker node and its routers in simulated time. It runs the real speaker and BGP session reconciler
+ * on an in-memory API server, with simulated TCP, BFD, links and router advertisements.
  */
 import assert from 'node:assert/strict'
 import type { Config } from '../../src/bgp/negotiate.ts'
@@ -36,7 +36,7 @@ export const SPINE = '10.0.0.2'
 export const PREFIX = '192.0.2.1/32'
 export const OUR_ASN = 64_500
 export const THEIR_ASN = 64_600
-/** GRACEFUL_SHUTDOWN, RFC 8326. */
+/** The well-known GRACEFUL_SHUTDOWN community 65535:0 (RFC 8326). */
 export const GSHUT = 0xffff_0000
 export const DRAIN_MS = 3000
 
@@ -49,16 +49,20 @@ export const ETH0 = buildLink({
   ],
 })
 
-/** A BGPPeer of the router at TOR, unless told otherwise. */
+/** Builds a BGPPeer for the top-of-rack router, with optional overrides of its spec. */
 export const torPeer = (spec: object = {}, name = 'tor'): KubeObject =>
   objects.peer(name, { myASN: OUR_ASN, peerASN: THEIR_ASN, peerAddress: TOR, ...spec })
 
 export const spinePeer = (spec: object = {}): KubeObject => torPeer({ peerAddress: SPINE, ...spec }, 'spine')
 
-/** The node under test; `iris2` serves, too, and has no speaker here. */
+/**
+ * Builds the Node `iris1`, on which the speaker under test runs. The second Node, `iris2`, has no speaker in this
+ * fixture.
+ */
 export const iris1 = (labels: Record<string, string> = {}, status: object = {}): KubeObject =>
   objects.node('iris1', labels, { addresses: [{ type: 'InternalIP', address: NODE }], ...status })
 
+/** Builds a LoadBalancer Service with the given addresses, and an EndpointSlice with one ready endpoint on `iris1`. */
 export function service(name: string, ips: readonly string[], spec: object = {}): readonly KubeObject[] {
   const meta = { namespace: 'default' }
   const sections = {
@@ -74,7 +78,9 @@ export function service(name: string, ips: readonly string[], spec: object = {})
   ]
 }
 
-/** One Service at 192.0.2.1 announced to all peers. */
+/**
+ * Objects that every test starts with: two Nodes, a pool, and one Service at 192.0.2.1 that is advertised to all peers.
+ */
 export const BASE: readonly KubeObject[] = [
   objects.namespace('default'),
   objects.node('iris2'),
@@ -86,13 +92,13 @@ export const BASE: readonly KubeObject[] = [
 
 const QUIET = createLog('none')
 
-/** The network, and the API server. */
+/** The simulated network, clock and API server of a BGP peering test. */
 export class PeeringWorld {
   readonly bgp = new SpeakerWorld()
   readonly clock = this.bgp.clock
   readonly datagrams = new SimNetwork(this.clock)
   readonly api = new MemoryObjects()
-  /** The connections of other processes on the node. Tests replace this function. */
+  /** Lists the TCP connections of other processes on the node. Tests replace this function. */
   listForeignConnections: () => readonly ForeignConnection[] = () => []
 
   constructor(...all: readonly KubeObject[]) {
@@ -103,17 +109,17 @@ export class PeeringWorld {
     return this.bgp.until(condition, limitMs, what)
   }
 
-  /** Lets so much time pass, with turns of the real event loop in it. */
+  /** Advances simulated time by `ms`, in steps of 50 ms so that the real event loop runs in between. */
   async pass(ms: number): Promise<void> {
     for (let left = ms; left > 0; left -= 50) await this.clock.advance(Math.min(50, left))
   }
 
-  /** A router that lets the node dial it. `nodes`: what the node shows itself as. */
+  /** Starts a BGP router that accepts connections from the node. `nodes` lists the source addresses that it accepts. */
   router(address: string, config: Partial<Config> = {}, nodes: readonly string[] = [NODE]): Promise<Router> {
     return Router.at(this.bgp, address, nodes, { localAsn: THEIR_ASN, remoteAs: OUR_ASN, ...config })
   }
 
-  /** A router at the other end of BFD. */
+  /** Creates a simulated router for the remote end of a BFD session. */
   bfdRouter(address: string, ...others: readonly string[]): bfd.Router {
     return new bfd.Router({ clock: this.clock, network: this.datagrams }, address, others)
   }
@@ -124,7 +130,7 @@ export type Fields = Partial<
 > &
   Readonly<{ links?: readonly Link[]; addresses?: readonly string[] }>
 
-/** A speaker of iris1. */
+/** The speaker under test on node `iris1`, with a record of its log, session events and status. */
 export class PeeringNode {
   readonly world: PeeringWorld
   readonly links: SimLinks
@@ -134,14 +140,17 @@ export class PeeringNode {
   readonly speaker: Speaker
   readonly lines: string[] = []
   readonly log: Log = createLog('all', (line) => this.lines.push(line))
-  /** `up tor`, `down tor: why`, `failed …`, `impossible tor: why there can be no session`. */
+  /**
+   * Session events as text: `up <peer>`, `down <peer>: <reason>`, `failed ...`, or `impossible <peer>: <reason>` if no
+   * session can exist.
+   */
   readonly story: string[] = []
   readonly metrics = new Metrics()
-  /** What each Service's ServiceBGPStatus is to say; null: there is to be none. */
+  /** The desired ServiceBGPStatus of each Service, or null if it must have none. */
   readonly answers = new Map<string, BgpAnswer | null>()
-  /** What it says of being drained. */
+  /** The drain status messages that the speaker has reported. */
   readonly drained: string[] = []
-  /** Whether the thread of BFD was asked for. */
+  /** Whether the speaker has created the BFD fast path. */
   hasReflex = false
 
   constructor(
@@ -180,14 +189,14 @@ export class PeeringNode {
     registerPeerMetrics(this.metrics, this.peering.readings)
   }
 
-  /** Begins to announce. */
+  /** Starts the BGP sessions and the speaker. */
   async start(): Promise<this> {
     await this.peering.start()
     await this.speaker.start()
     return this
   }
 
-  /** SIGTERM. Answers how long it took, in milliseconds of the simulated clock. */
+  /** Stops the speaker as on SIGTERM, and returns the simulated milliseconds that the shutdown took. */
   async stop(limitMs = 30_000): Promise<number> {
     const beganMs = this.world.clock.monotonicMs()
     let isStopped = false
@@ -210,7 +219,7 @@ export class PeeringNode {
     return [...this.peering.readings.peers()].some((one) => one.name === name && one.session.state === 'Established')
   }
 
-  /** How often the session was established. */
+  /** Returns how many times the session with the BGPPeer was established. */
   ups(name = 'tor'): number {
     return this.story.filter((line) => line === `up ${name}`).length
   }
@@ -219,7 +228,7 @@ export class PeeringNode {
     return [...this.peering.readings.bfd()].map(({ state }) => state)
   }
 
-  /** Events that the log has. */
+  /** Returns the names of the logged events, in order. */
   events(): string[] {
     return this.lines.map((line) => /"event":"(\w+)"/.exec(line)?.[1] ?? '')
   }
@@ -253,7 +262,7 @@ export class PeeringNode {
   }
 }
 
-/** A node with one router at TOR, and the session up with 192.0.2.1 told. */
+/** Starts a node and the top-of-rack router, and waits until the router has received the route to 192.0.2.1. */
 export async function connected(
   spec: object = {},
   config: Partial<Config> = {},
@@ -268,12 +277,12 @@ export async function connected(
   return { world, node, tor, router }
 }
 
-/** Communities of the route to 192.0.2.1. */
+/** Returns the BGP communities of a route that the router has received, by default the route to 192.0.2.1. */
 export function communitiesOf(session: RouterSession, prefix = PREFIX): readonly number[] {
   return session.routes.get(prefix)?.attributes.communities ?? []
 }
 
-/** What the router's session was told last. */
+/** Returns the latest event of the router's BGP session, such as `up` or `down: <reason>`. Fails if there is none. */
 export function lastOf(session: RouterSession): string {
-  return session.log.at(-1) ?? assert.fail('nothing happened to it')
+  return session.log.at(-1) ?? assert.fail("the router's session has no events")
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Whole speakers ask their link who answers for each address. In simulated time. */
+/**
+ * Tests L2 probes with complete speakers in simulated time: each speaker sends ARP requests to check which host replies
+ * for each address.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { LookReport } from '../../src/advice/look-report.ts'
@@ -22,18 +25,18 @@ function isFromMachine(frame: Uint8Array): boolean {
   return !('malformed' in reply) && reply.senderMac === STRANGER
 }
 
-/** Speakers that are in the network of the addresses, and look. */
+/** A cluster of speakers that are in the subnet of the Service addresses and run the L2 prober. */
 class Looking {
   readonly cluster: SpeakerCluster
   readonly looks: SecondLook[] = []
   readonly questions: Readonly<{ ip: string; atMs: number; senderIp: number }>[] = []
   readonly events: EventWrite[] = []
   readonly reports: LookReport[] = []
-  /** Machines besides the speakers: for which addresses each answers, by its MAC address. */
+  /** External hosts by MAC address, each with a predicate for the addresses that it replies for. */
   readonly machines = new Map<string, (ip: string) => boolean>()
-  /** How long the other host takes to reply. */
+  /** Reply delay of the external host, in milliseconds. */
   machineDelayMs = 0
-  /** For which addresses the speakers and their nodes are not heard. */
+  /** Selects the addresses for which replies from the cluster's nodes are dropped. */
   isDropped: (ip: string) => boolean = () => false
 
   constructor(cluster: SpeakerCluster) {
@@ -52,7 +55,7 @@ class Looking {
     return looking
   }
 
-  /** The sum over all speakers, without zeros. */
+  /** Probe result counts summed over all speakers, omitting zeros. */
   get progress(): Record<string, number> {
     const sums: Record<string, number> = {}
     for (const [name, count] of this.looks.flatMap((look) => Object.entries(look.report().progress))) {
@@ -97,7 +100,7 @@ class Looking {
   }
 }
 
-test('a healthy cluster: all is seen, at most five times a second, and only the progress is written', async () => {
+test('in a healthy cluster, L2 probes verify every address at up to five per second and report only progress', async () => {
   const looking = await Looking.of([{}, {}], { services: 200 })
   const { cluster, questions } = looking
   await cluster.advance(50_000)
@@ -107,25 +110,31 @@ test('a healthy cluster: all is seen, at most five times a second, and only the 
   assert.ok(questions.every(({ atMs }, at) => atMs - (questions[at - 5]?.atMs ?? Number.NEGATIVE_INFINITY) >= 1000))
   assert.deepEqual(new Set(questions.map(({ senderIp }) => senderIp)), new Set([0x0a00_0001, 0x0a00_0002]))
 
-  assert.ok(questions.length > 800 && questions.length < 200 + 2 * 75 * 5, 'each repeats up to 75 a minute')
+  assert.ok(
+    questions.length > 800 && questions.length < 200 + 2 * 75 * 5,
+    'each speaker may repeat at most 75 probes a minute',
+  )
 
   const sinceMs = cluster.clock.monotonicMs()
   const [added = ''] = cluster.addServices(1)
   assert.ok(await cluster.until(() => questions.at(-1)?.ip === added, 60_000))
-  assert.ok(cluster.clock.monotonicMs() - sinceMs < 6000, 'a new address does not wait for the round')
+  assert.ok(
+    cluster.clock.monotonicMs() - sinceMs < 6000,
+    'a new address must be probed without waiting for the next round',
+  )
 })
 
-test('three speakers ask for 2,000 addresses in 7 minutes, and as fast again', async () => {
+test('three speakers probe at a rate of 2,000 addresses per 7 minutes, in the first round and in later ones', async () => {
   const { cluster, questions } = await Looking.of([{}, {}, {}], { services: 200 })
   for (const round of ['first', 'second']) {
     await cluster.advance(3000)
     questions.length = 0
-    await cluster.advance(42_000) // a tenth
+    await cluster.advance(42_000) // One tenth of 7 minutes, for one tenth of the addresses.
     assert.ok(questions.length >= 200 && questions.length <= 211, `${round}: ${questions.length}`)
   }
 })
 
-test('a drain, a leave and a crash are no errors', async () => {
+test('L2 probes report no failure for a drain, a graceful leave or a crash', async () => {
   const looking = await Looking.of([{}, {}, {}, {}], { services: 40 })
   const { cluster, looks } = looking
   await cluster.advance(4000)
@@ -141,14 +150,14 @@ test('a drain, a leave and a crash are no errors', async () => {
   assert.deepEqual([looking.said, looking.progress], [[], { seen: 40 }])
 })
 
-test('a speaker that may not announce an address asks for it', async () => {
+test('a speaker probes an address that it is not eligible to announce', async () => {
   const looking = await Looking.of([{}, {}], { services: 0 })
   for (const each of serviceObjects('10.20.0.7', {}, { isLocal: true })) looking.cluster.api.put(each)
   await looking.cluster.advance(5000)
   assert.equal(looking.looks[1]?.report().progress.seen, 1)
 })
 
-test('nobody answers: the address is dark after three questions, until it is answered again', async () => {
+test('L2 probes report an address as unresponsive after three attempts, and clear it when it replies again', async () => {
   const looking = await Looking.of([{}, {}])
   looking.isDropped = (ip) => ip === '10.20.0.3'
   assert.ok(await looking.cluster.until(() => looking.reports.length > 0, 15_000))
@@ -159,12 +168,16 @@ test('nobody answers: the address is dark after three questions, until it is ans
     [true, true],
   )
   await looking.cluster.advance(60_000)
-  assert.deepEqual([looking.events.length, looking.reports.length], [1, 1], 'what lasts is told once')
+  assert.deepEqual(
+    [looking.events.length, looking.reports.length],
+    [1, 1],
+    'a persistent failure must be reported only once',
+  )
   looking.isDropped = () => false
   assert.ok(await looking.cluster.until(() => looking.reports.at(-1)?.flaws.size === 0, 15_000))
 })
 
-test('a switch that drops such questions, or a single speaker: not checked from outside', async () => {
+test('L2 probes report addresses as unverified if the switch drops all probes or there is only one speaker', async () => {
   for (const settings of [[{}, {}], [{}]]) {
     const looking = await Looking.of(settings)
     looking.isDropped = () => true
@@ -173,7 +186,7 @@ test('a switch that drops such questions, or a single speaker: not checked from 
   }
 })
 
-test('a silent machine has the address: an event, also from a single speaker, and the owner answers on', async () => {
+test('L2 probes report an address conflict with an external host, even with one speaker, and the owner keeps announcing', async () => {
   for (const settings of [[{}, {}], [{}]]) {
     const looking = await Looking.of(settings)
     looking.machines.set(STRANGER, (ip) => ip === '10.20.0.3')
@@ -183,7 +196,7 @@ test('a silent machine has the address: an event, also from a single speaker, an
   }
 })
 
-test('a machine that answers for everything, also for the Nodes: one Warning from each asker, and no conflict', async () => {
+test("a host that replies for all addresses, including the Nodes', causes one proxy ARP warning per prober and no conflict", async () => {
   const looking = await Looking.of([{}, {}], { services: 20, nodes: 3 })
   looking.machines.set(STRANGER, () => true)
   await looking.cluster.advance(90_000)
@@ -191,7 +204,7 @@ test('a machine that answers for everything, also for the Nodes: one Warning fro
   assert.deepEqual([said.toSorted(), looking.progress], [['proxyArp node0', 'proxyArp node1'], { seen: 20 }])
 })
 
-test('the kernel of a node answers, too: both names, and strictARP', async () => {
+test("L2 probes name both nodes and suggest strictARP when a second node's kernel also replies", async () => {
   const looking = await Looking.of([{}, {}, {}], { services: 20 })
   looking.machines.set(looking.cluster.node(2).links.list()[0]?.mac ?? '', (ip) => ip.startsWith('10.20.'))
   await looking.cluster.advance(20_000)
@@ -199,7 +212,7 @@ test('the kernel of a node answers, too: both names, and strictARP', async () =>
   for (const line of looking.said) assert.match(line, /node[01] answers, and node2 answers, too: .*strictARP/)
 })
 
-test('two rings: each names the other node, and the port or the key', async () => {
+test('L2 probes detect a split brain and report the other node and the cause, a blocked port or a key mismatch', async () => {
   const [first, second] = [1, 2].map((byte) => new Uint8Array(16).fill(byte))
   assert.ok(first && second)
   const keys = await Looking.of([{ key: first }, { key: second }])
@@ -217,7 +230,7 @@ test('two rings: each names the other node, and the port or the key', async () =
   }
 })
 
-test("MetalLB's speaker in the ring: its answers are seen, and so is an address that it leaves unanswered", async () => {
+test('L2 probes verify the addresses of a legacy MetalLB speaker and report one that it does not reply for', async () => {
   const looking = await Looking.of([{}, {}], { services: 12, nodes: 3 })
   const plain = await PlainMember.join(looking.cluster, 2)
   const lost = looking.cluster.ips.find((ip) => plain.answers(ip))
@@ -230,7 +243,7 @@ test("MetalLB's speaker in the ring: its answers are seen, and so is an address 
   assert.match(looking.said.join('\n'), /^addressDark \S+ node2 should answer, .* MetalLB's speaker runs there[^\n]+$/)
 })
 
-test("MetalLB's speaker answers on an interface where its Node is not heard: that is no proxy ARP", async () => {
+test('L2 probes do not mistake a legacy MetalLB speaker that replies from another interface for proxy ARP', async () => {
   const looking = await Looking.of([{}, {}], { services: 40, nodes: 3 })
   const plain = await PlainMember.join(looking.cluster, 2)
   looking.machines.set(STRANGER, (ip) => ip.startsWith('10.20.') && plain.answers(ip))
@@ -240,10 +253,10 @@ test("MetalLB's speaker answers on an interface where its Node is not heard: tha
 })
 
 for (const { name, answersFor, expected } of [
-  { name: 'a proxy for all addresses', answersFor: () => true, expected: ['proxyArp', 'proxyArp'] },
-  { name: 'a host with one address', answersFor: (ip: string) => ip === '10.20.0.3', expected: ['addressConflict'] },
+  { name: 'a proxy ARP host', answersFor: () => true, expected: ['proxyArp', 'proxyArp'] },
+  { name: 'a conflicting host', answersFor: (ip: string) => ip === '10.20.0.3', expected: ['addressConflict'] },
 ]) {
-  test(`probes find ${name} whose replies take 800 ms`, async () => {
+  test(`L2 probes detect ${name} whose replies take 800 ms`, async () => {
     const looking = await Looking.of([{}, {}], { services: 20 })
     looking.machines.set(STRANGER, answersFor)
     looking.machineDelayMs = 800
@@ -268,7 +281,7 @@ for (const { name, settings, reason } of [
   },
   { name: 'with only the address of a Service', settings: withAddress('10.20.0.3', 8), reason: /no permanent address/ },
 ]) {
-  test(`a speaker ${name} sends no probe, and reports that nothing is checked`, async () => {
+  test(`a speaker ${name} sends no L2 probes and reports why they are skipped`, async () => {
     const looking = await Looking.of([settings])
     await looking.cluster.advance(5000)
     assert.deepEqual([looking.questions, looking.progress], [[], { inside: 8 }])
@@ -287,7 +300,7 @@ test('a speaker resumes probing when its interface gets a permanent address', as
   )
 })
 
-test('a proxy that also answers for a Node is no address conflict, even with a single Service', async () => {
+test('L2 probes classify a host that also replies for a Node as proxy ARP, even with a single Service', async () => {
   const looking = await Looking.of([{}, {}], { services: 1 })
   looking.machines.set(STRANGER, () => true)
   await looking.cluster.advance(20_000)

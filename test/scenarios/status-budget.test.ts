@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the speakers of a large cluster write to the API server, all together: how fast, and how much of it stays. */
+/**
+ * Tests the combined API server load of all speakers in a large cluster: the write rate and the number of status
+ * objects.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createLog } from '../../src/lib/log.ts'
@@ -20,7 +23,10 @@ import { READINGS } from '../speaker/peers-sample.ts'
 
 const MINUTES_MS = 60_000
 
-/** Every fourth Service has the policy Local, and is served on three nodes. */
+/**
+ * Builds the planner input of a cluster. Every fourth Service has the policy Local, and each has endpoints on three
+ * nodes.
+ */
 function clusterOf(nodes: number, services: number) {
   const names = Array.from({ length: nodes }, (_, at) => `node-${at}`)
   const all = Array.from({ length: services }, (_, at) => {
@@ -72,13 +78,13 @@ class Cluster {
     }
   }
 
-  /** Every speaker learns of it at the same moment, and plans all Services. */
+  /** Applies a new cluster state to all speakers at once, and replans all Services. */
   changes(there: World): void {
     this.world = there
     for (const [name, speaker] of this.#speakers) this.#plan(name, speaker)
   }
 
-  /** The node dies; its Pod is deleted. */
+  /** Simulates the death of a node and the deletion of its speaker Pod. */
   async loses(name: string): Promise<void> {
     await this.#speakers.get(name)?.stop()
     this.#speakers.delete(name)
@@ -86,13 +92,13 @@ class Cluster {
     this.changes({ ...this.world, speakers: new Set(this.#speakers.keys()) })
   }
 
-  /** The node has handed over what others can announce. */
+  /** Reports that a node has handed over everything that other nodes can announce. */
   drained(name: string): void {
     const status = { id: '', remaining: 0, layer2Services: [], bgpServices: [], memberlistDisabled: false }
     this.#speakers.get(name)?.observer.drained({ status, message: `node ${name} is drained and announces nothing` })
   }
 
-  /** Writes in this time. */
+  /** Advances simulated time by `ms` and returns the number of API writes during that time. */
   async pass(ms: number): Promise<number> {
     const before = this.store.writesMs.length
     await this.clock.advance(ms)
@@ -119,7 +125,7 @@ class Cluster {
   }
 }
 
-test('a hundred nodes, a thousand Services, one advertisement: one object for each, at a bounded rate', async () => {
+test('100 nodes write one ServiceBGPStatus for each of 1,000 Services, within the cluster-wide rate limit', async () => {
   const plan = clusterOf(100, 1000)
   const cluster = new Cluster(plan)
   const { store } = cluster
@@ -134,26 +140,26 @@ test('a hundred nodes, a thousand Services, one advertisement: one object for ea
   assert.deepEqual([statuses.length, new Set(statuses.map((each) => each.service)).size], [1000, 1000])
   assert.ok(statuses.every(({ hasStatus }) => hasStatus))
   assert.equal(store.events - before, 1000)
-  assert.equal(written, 3000, 'to create each, its content, and one event')
+  assert.equal(written, 3000, 'each Service needs three writes: the object, its status and one Event')
 
   cluster.changes(plan.there)
-  assert.equal(await cluster.pass(MINUTES_MS), 0, 'all are planned again, and nothing is new')
+  assert.equal(await cluster.pass(MINUTES_MS), 0, 'replanning without a change must write nothing')
 
   const [gone = ''] = plan.names
   const own = statuses.filter((each) => each.node === gone).length
   await cluster.loses(gone)
-  assert.equal(await cluster.pass(MINUTES_MS), 3 * own, 'others take over what it reported')
+  assert.equal(await cluster.pass(MINUTES_MS), 3 * own, 'other nodes must take over the statuses of the lost node')
   assert.equal(new Set(store.of('ServiceBGPStatus').map((each) => each.service)).size, 1000)
 
   cluster.changes(plan.there)
   await cluster.start(gone)
   await cluster.pass(20 * MINUTES_MS)
   assert.equal(store.of('ServiceBGPStatus').length, 1000)
-  assert.ok(store.mostInSecond <= WRITES_PER_SECOND, `${store.mostInSecond} in a second`)
+  assert.ok(store.mostInSecond <= WRITES_PER_SECOND, `${store.mostInSecond} writes in one second`)
   await cluster.stop()
 })
 
-test('a small cluster has an object for each Service and node, as MetalLB does', async () => {
+test('a small cluster writes one ServiceBGPStatus per Service and node, as MetalLB does', async () => {
   const plan = clusterOf(3, 100)
   const cluster = new Cluster(plan)
   await cluster.start(...plan.names)
@@ -167,7 +173,7 @@ test('a small cluster has an object for each Service and node, as MetalLB does',
 })
 
 for (const nodes of [3, 10]) {
-  test(`${nodes} nodes have written the status objects and events of 2,000 new Services after 90 s, at the rate of any cluster`, async () => {
+  test(`${nodes} nodes write the statuses and Events of 2,000 new Services within 90 s and within the rate limit`, async () => {
     const plan = clusterOf(nodes, 2000)
     const cluster = new Cluster(plan)
     await cluster.start(...plan.names)
@@ -176,12 +182,12 @@ for (const nodes of [3, 10]) {
     await cluster.pass(90_000)
     assert.equal(cluster.store.of('ServiceL2Status').filter(({ hasStatus }) => hasStatus).length, 2000)
     assert.equal(await cluster.pass(MINUTES_MS), 0)
-    assert.ok(cluster.store.mostInSecond <= WRITES_PER_SECOND, `${cluster.store.mostInSecond} in a second`)
+    assert.ok(cluster.store.mostInSecond <= WRITES_PER_SECOND, `${cluster.store.mostInSecond} writes in one second`)
     await cluster.stop()
   })
 }
 
-test('Reports: the speakers write nothing in the second after they have announced 2,000 Services', async () => {
+test('the speakers write no status in the first second after announcing 2,000 Services', async () => {
   const plan = clusterOf(3, 2000)
   const cluster = new Cluster(plan)
   await cluster.start(...plan.names)
@@ -192,7 +198,7 @@ test('Reports: the speakers write nothing in the second after they have announce
   await cluster.stop()
 })
 
-test('of three hundred nodes one is drained: it says so at once, though it has a turn to write every 4 s', async () => {
+test('one of 300 nodes reports its drain immediately, although its rate limit allows only one write every 4 s', async () => {
   const plan = clusterOf(300, 3000)
   const cluster = new Cluster(plan)
   const [name = ''] = plan.names
@@ -206,7 +212,7 @@ test('of three hundred nodes one is drained: it says so at once, though it has a
   await cluster.stop()
 })
 
-test('a thousand nodes, ten thousand Services: 13,000 objects of all kinds', () => {
+test('1,000 nodes with 10,000 Services need about 13,000 status objects in total', () => {
   const { names, all, there } = clusterOf(1000, 10_000)
   const reporters = (asked: Service, endpoints: (typeof all)[number]['endpoints']) =>
     names.filter((name) => {
@@ -218,12 +224,13 @@ test('a thousand nodes, ten thousand Services: 13,000 objects of all kinds', () 
   }
   const told = names.slice(0, 10).map((name) => toldBy(name, { all, there }))
   const mean = told.reduce((sum, count) => sum + count, 0) / told.length
-  assert.ok(mean > 5 && mean < 15, `each node writes ${mean}`) // ten on average: 10,000 Services on 1,000 nodes
+  // The expected mean is ten: 10,000 Services on 1,000 nodes.
+  assert.ok(mean > 5 && mean < 15, `each node writes ${mean} statuses on average`)
   const [states, sessions] = [names.length, names.length * there.model.peers.length]
   assert.ok(all.length + states + sessions <= 20_000)
 })
 
-/** Services for which this node of a large cluster keeps a ServiceBGPStatus. */
+/** Returns the number of Services for which a node of a large cluster writes the ServiceBGPStatus. */
 function toldBy(name: string, { all, there }: Pick<ReturnType<typeof clusterOf>, 'all' | 'there'>): number {
   const told = new Set<string>()
   const clock = new SimClock()

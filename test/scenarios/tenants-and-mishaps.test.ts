@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a tenant, or an administrator in a hurry, may do to those who hold addresses and to passwords. */
+/**
+ * Tests that hostile tenants and careless administrators cannot take addresses from other Services or leak passwords.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeObject } from '../../src/lib/object.ts'
@@ -22,7 +24,7 @@ const MISHAPS: [name: string, steps: [type: 'applied' | 'deleted', object: KubeO
     ],
   ],
   [
-    'a pool is renamed, and the old one goes last',
+    'a pool is renamed and the old pool is deleted last',
     [
       ['applied', pool('c', LOW)],
       ['deleted', pool('a', LOW)],
@@ -30,7 +32,7 @@ const MISHAPS: [name: string, steps: [type: 'applied' | 'deleted', object: KubeO
   ],
 ]
 for (const [name, steps] of MISHAPS) {
-  test(`nobody loses an address where ${name}, though each object comes by itself`, () => {
+  test(`no Service loses its address when ${name}, although the objects arrive one at a time`, () => {
     const configuration = new Configuration(NAMESPACE)
     for (const object of [pool('a', LOW), pool('b', HIGH)]) configuration.apply({ type: 'applied', object })
     const cluster = new Cluster(configuration.reload()?.pools ?? [])
@@ -49,12 +51,12 @@ for (const [name, steps] of MISHAPS) {
 
 const shared = asks({ 'allow-shared-ip': 'guessed' })
 const GREED: [name: string, fields: object][] = [
-  ['takes the port of the other one, too', { ...shared, ...ports('TCP/80', 'TCP/81') }],
-  ['takes ten thousand ports', { ...shared, ...ports(...Array.from({ length: 10_000 }, (_, at) => `TCP/${at + 1}`)) }],
-  ['takes another sharing key', asks({ 'allow-shared-ip': 'mine' })],
+  ["adds the other Service's port", { ...shared, ...ports('TCP/80', 'TCP/81') }],
+  ['adds ten thousand ports', { ...shared, ...ports(...Array.from({ length: 10_000 }, (_, at) => `TCP/${at + 1}`)) }],
+  ['changes its sharing key', asks({ 'allow-shared-ip': 'mine' })],
 ]
 for (const [name, fields] of GREED) {
-  test(`a tenant who shares an address and ${name} has to go, though his Service is older`, () => {
+  test(`a Service that shares an address and ${name} is the one that moves, even though it is older`, () => {
     const pools = [poolOf('a', '192.0.2.0/31')]
     const cluster = new Cluster(pools)
     cluster.apply(service('web', { ...shared, createdMs: 2 }))
@@ -65,7 +67,7 @@ for (const [name, fields] of GREED) {
   })
 }
 
-test('a password is kept nowhere, whatever place or form it was written in', () => {
+test('the last valid configuration and its errors never contain a BGP password, in any field or form', () => {
   const annotated = peer('applied', { password: 'hunter2' })
   const annotations = { 'kubectl.kubernetes.io/last-applied-configuration': JSON.stringify(annotated.spec) }
   const specs = [{ password: ['hunter2'] }, { password: { value: 'hunter2' } }, { passwordSecret: 'hunter2' }]
@@ -83,7 +85,7 @@ test('a password is kept nowhere, whatever place or form it was written in', () 
   }
 })
 
-test('a last valid configuration that is nested deeply is as good as none', () => {
+test('a stored last valid configuration that is nested too deeply is ignored', () => {
   const deep = `${'{"a":'.repeat(100_000)}1${'}'.repeat(100_000)}`
   const metadata = '{"name": "a", "namespace": "metallb-system"}'
   const of = (spec: string) =>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Questions by ARP in memory: who is asked answers at once. */
+/** In-memory socket for ARP probes, on which the probed hosts reply immediately. */
 import { decode, encode } from '../../src/l2/arp.ts'
 import { parseIp } from '../../src/lib/ip.ts'
 import type { AnswerPort } from '../../src/lib/neighbors.ts'
@@ -31,7 +31,10 @@ export class SimAnswerPort implements AnswerPort {
   }
 }
 
-/** The answer of a machine that has an address on this link, as its kernel gives it; null: it is not asked for. */
+/**
+ * Returns the ARP reply that the kernel of a host with this address would send, or null if the frame is not a request
+ * for it.
+ */
 export function answerOf({ mac }: Link, address: string, question: Uint8Array): Uint8Array | null {
   const asked = decode(question)
   if ('malformed' in asked || asked.operation !== 'request' || BigInt(asked.targetIp) !== parseIp(address)?.bits)

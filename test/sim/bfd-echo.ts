@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Echoes of the simulated BFD reflex, as src/os/native/bfd-echo.c has them for IPv6; the network has no other way. */
+/**
+ * Echo function of the simulated BFD fast path. It mirrors the native IPv6 implementation, the only variant that the
+ * simulated network supports.
+ */
 import type { BfdEcho, BfdPeer } from '../../src/lib/bfd-reflex.ts'
 import type { Datagrams, Network, SocketAddress } from '../../src/lib/sockets.ts'
 
@@ -12,7 +15,7 @@ const AWAITED = 16
 
 export type Window = { sinceMs: number; count: number }
 
-/** Whether one more event is within `limit` a second. */
+/** Counts an event and returns true if fewer than `limit` events have occurred in the current one-second window. */
 export function within(window: Window, limit: number, nowMs: number): boolean {
   if (window.count === 0 || nowMs - window.sinceMs >= 1000) Object.assign(window, { sinceMs: nowMs, count: 0 })
   if (window.count >= limit) return false
@@ -20,16 +23,19 @@ export function within(window: Window, limit: number, nowMs: number): boolean {
   return true
 }
 
-/** Waits for signs of life: what a pause moves on. */
+/** BFD detection timer. Its deadline is extended after the process was suspended. */
 export type Watch = { detectMs: number; heardMs: number; silentAtMs: number }
 
-/** A sign of life, or new orders: the deadline is counted from now. */
+/** Restarts the detection timer from now, after a received packet or a configuration change. */
 export function expect(watch: Watch, nowMs: number): void {
   watch.heardMs = nowMs
   watch.silentAtMs = watch.detectMs > 0 ? nowMs + watch.detectMs : Number.POSITIVE_INFINITY
 }
 
-/** Moves a deadline on by a pause, but in all by no more than the whole time; after a long pause that begins anew. */
+/**
+ * Extends the deadline by the duration of a process suspension, in total by at most one detection time. A suspension
+ * longer than the detection time restarts the timer.
+ */
 export function putOff(watch: Watch, lateMs: number, nowMs: number): void {
   if (watch.silentAtMs === Number.POSITIVE_INFINITY) return
   if (lateMs >= watch.detectMs) expect(watch, nowMs)
@@ -45,7 +51,7 @@ export type Echo = {
   looped: Window
 }
 
-/** What echoes need of a session. */
+/** The parts of a simulated BFD session that the echo function uses. */
 export type EchoSession = Readonly<{
   peer: BfdPeer
   echo: Echo
@@ -60,14 +66,14 @@ export type EchoSurroundings = Readonly<{
   dropped: (reason: 'ttl' | 'flood' | 'oversized') => void
 }>
 
-/** No echoes, and nothing heard of any. */
+/** Returns the echo state of a session whose echo function is disabled. */
 export function noEcho(): Echo {
   const watch = { detectMs: 0, heardMs: 0, silentAtMs: Number.POSITIVE_INFINITY }
   const looped = { sinceMs: 0, count: 0 }
   return { orders: 0, intervalUs: 0, sendAtMs: Number.POSITIVE_INFINITY, watch, awaited: [], looped }
 }
 
-/** New orders for one session's echoes. */
+/** Applies a new echo configuration to a session. Null disables the echo function. */
 export function orderEcho({ echo, peer }: EchoSession, orders: BfdEcho | null, nowMs: number): void {
   echo.orders++
   const mayEcho = peer.source !== undefined && peer.minTtl === SENT_TTL
@@ -85,7 +91,7 @@ export class SimEchoes {
     this.#around = around
   }
 
-  /** The session's own address listens for echoes from now on. */
+  /** Starts listening for echo packets on the session's source address. */
   prepare({ source, minTtl }: BfdPeer): void {
     if (source === undefined || minTtl !== SENT_TTL || this.#sockets.has(source.address)) return
     const local = { address: source.address, port: ECHO_PORT }
@@ -137,7 +143,10 @@ export class SimEchoes {
   }
 }
 
-/** One that is awaited counts once. */
+/**
+ * Returns whether the packet is one of the session's outstanding echoes, and records it if so. Each echo is accepted
+ * only once.
+ */
 function cameBack({ peer, echo, counts }: EchoSession, bytes: Buffer, nowMs: number): boolean {
   if (bytes.length !== ECHO_BYTES || bytes.readUInt32BE(4) !== peer.discriminator) return false
   const at = echo.awaited.indexOf(bytes.readBigUInt64BE(8))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the simulated BFD reflex reads of a packet, as src/os/native/bfd.c does. */
+/** Matches received packets to sessions in the simulated BFD fast path, as the native implementation does. */
 import type { BfdArrival, BfdPeer, ReflexId } from '../../src/lib/bfd-reflex.ts'
 
 type Place = Readonly<{ socket: ReflexId; peer: BfdPeer }>
@@ -12,7 +12,7 @@ export function isFor({ socket, peer }: Place, arrival: Omit<BfdArrival, 'sessio
   return discriminator === 0 || discriminator === peer.discriminator
 }
 
-/** Ours, as the sender knows it; 0: he does not. */
+/** Returns the Your Discriminator field of a BFD control packet, or 0 if the sender does not know it yet. */
 export function discriminatorIn(bytes: Uint8Array): number {
   return bytes.length < 12 ? 0 : new DataView(bytes.buffer, bytes.byteOffset).getUint32(8)
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The BFD reflex in memory: the thread of src/os/native/bfd-reflex*.c on a simulated clock and network. */
+/** In-memory BFD fast path: a model of the native BFD thread on a simulated clock and network. */
 import type { BfdReflexCounters, BfdSessionCounters } from '../../src/lib/bfd-counters.ts'
 import type {
   BfdArrival,
@@ -22,18 +22,18 @@ import { SimHeartbeat } from './heartbeat.ts'
 
 const NEVER = Number.POSITIVE_INFINITY
 const MAX_BYTES = 256
-/** Datagrams that wait in a socket that nobody reads. */
+/** Maximum number of datagrams queued in a socket that is not being read. */
 const RECEIVE_QUEUE = 256
-/** What sessions send from (RFC 5881 §4). */
+/** Start of the source port range for BFD sessions (RFC 5881 §4). */
 const FIRST_PORT = 49_152
 const PORTS = 16_384
-/** The simulated network has no TTL of its own: it travels in a byte before the packet. */
+/** The simulated network has no TTL, so it is carried in a byte that precedes the packet. */
 const TTL_BYTES = 1
 
 type Socket = { local: SocketAddress; ttl: number; bound: Promise<Datagrams>; datagrams: Datagrams | null }
 type Counts = { -readonly [Name in keyof BfdSessionCounters]: number }
 type Session = {
-  /** Of packets without our discriminator, and of those with it. */
+  /** Rate limits for packets without and with the local discriminator. */
   shares: readonly [SessionShare, SessionShare]
   socket: ReflexId
   peer: BfdPeer
@@ -41,7 +41,7 @@ type Session = {
   orders: number
   sendAtMs: number
   watch: Watch
-  /** Its own to send from; null: that which it was opened on. */
+  /** Dedicated socket to send from, or null to use the socket on which the session was opened. */
   own: Socket | null
   seal: SimSeal | null
   echo: Echo
@@ -53,9 +53,9 @@ export type SimBfdOptions = Readonly<{
   network: Pick<Network, 'bindDatagrams'>
   random: () => number
   lateMs?: number
-  /** Of the program's timers; without, the same. */
+  /** Clock of the process's JavaScript timers. Defaults to `clock`. */
   program?: Pick<Clock, 'monotonicMs'>
-  /** The interface that packets from an address come by; without, by the right one. */
+  /** Returns the interface on which packets from an address arrive. Defaults to the expected interface. */
   deviceOf?: (from: string) => string
 }>
 
@@ -80,12 +80,12 @@ export class SimBfdReflex implements BfdReflex {
   #lastId = 0
   #alarm: Timer | undefined
   #alarmMs = NEVER
-  /** Of a sealed packet. */
+  /** Sequence number of the last authenticated packet. */
   #lastNumber = 0
   readonly #heartbeat: SimHeartbeat
-  /** What came while it stood still. */
+  /** Packets that arrived while the watchdog had suspended the fast path. */
   readonly #unread: (() => void)[] = []
-  /** What JavaScript has not heard yet. */
+  /** Events that have not been delivered to JavaScript yet. */
   #events: (() => void)[] = []
   #busy = false
   #closed = false
@@ -180,7 +180,7 @@ export class SimBfdReflex implements BfdReflex {
     return counts ? { ...counts } : { controlIn: 0, controlOut: 0, echoIn: 0, echoOut: 0, looped: 0 }
   }
 
-  /** Simulated interfaces stay. */
+  /** Always returns false, because simulated interfaces never disappear. */
   isCutOff(): boolean {
     return false
   }
@@ -211,7 +211,7 @@ export class SimBfdReflex implements BfdReflex {
     this.#alarm?.cancel()
   }
 
-  /** JavaScript's thread is busy: what is told waits, while the reflex goes on. */
+  /** Simulates a blocked JavaScript thread: events are queued while the fast path keeps running. */
   setBusy(busy: boolean): void {
     this.#busy = busy
     if (!busy) for (const event of this.#events.splice(0)) event()

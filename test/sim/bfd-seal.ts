@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Proof of packets, as src/os/native/bfd-seal.c has it, by the hash that Node knows: both ends are simulated. */
+/**
+ * Simulates the native authentication of BFD mesh packets. It uses a hash that Node provides, which suffices because
+ * both ends are simulated.
+ */
 import { hash } from 'node:crypto'
 import type { BfdSeal } from '../../src/lib/bfd-reflex.ts'
 
@@ -21,7 +24,7 @@ export class SimSeal {
     return Buffer.concat([numbered, proofOf(this.#seal.sendKey, numbered)])
   }
 
-  /** The packet; null: it is not the other end's, or not new. */
+  /** Returns the packet without its authentication trailer, or null if the tag is invalid or the packet is replayed. */
   take(bytes: Uint8Array): Uint8Array | null {
     const length = bytes.length - SEAL_BYTES
     if (length <= 0) return null
@@ -34,7 +37,9 @@ export class SimSeal {
   }
 }
 
-/** The hash of both in one call: an HMAC of Node takes five times as long, and here are millions. */
+/**
+ * Hashes the key and data in one call. Node's HMAC is five times slower, and simulations process millions of packets.
+ */
 function proofOf(key: Uint8Array, bytes: Uint8Array): Buffer {
   return hash('sha256', Buffer.concat([key, bytes]), 'buffer').subarray(0, NUMBER_BYTES)
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How much of what comes the simulated BFD reflex tells: each session has its share, and all strangers have one. */
+/**
+ * Rate limits for packets that the simulated BFD fast path passes to JavaScript: one per session, and one shared by all
+ * unknown sources.
+ */
 import { type Window, within } from './bfd-echo.ts'
 
 const TOLD_PER_SECOND = 100
@@ -18,7 +21,7 @@ export function newShare(): SessionShare {
   return { told: fresh(), waiting: 0 }
 }
 
-/** Whether one more packet from this address may be told; it counts then. */
+/** Returns whether one more packet from the address may be passed to JavaScript, and counts it if so. */
 export function mayTell(from: string, share: SessionShare | StrangersShare, nowMs: number): boolean {
   if ('told' in share) return share.waiting < WAITING_OF_SESSION && within(share.told, TOLD_PER_SECOND, nowMs)
   const window = share.bySource.get(from) ?? fresh()

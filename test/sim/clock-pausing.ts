@@ -3,13 +3,13 @@ import assert from 'node:assert/strict'
 import type { Clock, Timer } from '../../src/lib/clock.ts'
 
 /**
- * The clock as one simulated process sees it. While the process is stopped (SIGSTOP) time goes on and its timers do not
- * fire; once it continues, those that are overdue fire at once. A killed one has no timers any more.
+ * The clock of one simulated process. While the process is stopped (SIGSTOP), time advances but its timers do not fire;
+ * overdue timers fire as soon as it continues. A killed process has no timers.
  */
 export class PausingClock implements Clock {
   readonly #clock: Clock
   #state: 'running' | 'stopped' | 'killed' = 'running'
-  /** What came due while the process was stopped, in order. */
+  /** Timers that expired while the process was stopped, in order. */
   readonly #overdue: Overdue[] = []
 
   constructor(clock: Clock) {
@@ -35,7 +35,10 @@ export class PausingClock implements Clock {
     }
   }
 
-  /** Does what the process is to do: now, once it continues, or never. */
+  /**
+   * Runs an action immediately if the process is running, defers it while the process is stopped, and drops it if the
+   * process was killed.
+   */
   run(act: () => void): void {
     this.#due({ fire: act })
   }
@@ -45,7 +48,7 @@ export class PausingClock implements Clock {
   }
 
   continue(): void {
-    assert.notEqual(this.#state, 'killed', 'a killed process does not continue')
+    assert.notEqual(this.#state, 'killed', 'a killed process cannot continue')
     this.#state = 'running'
     for (const overdue of this.#overdue.splice(0)) this.#clock.after(0, () => this.#due(overdue))
   }

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { Loop } from '../../src/lib/loop.ts'
 import { SimClock } from './clock.ts'
 
-test('timers fire in the order of their deadlines, those of one moment in the order they were asked for', async () => {
+test('SimClock fires timers in deadline order, and in creation order for equal deadlines', async () => {
   const clock = new SimClock()
   const fired: string[] = []
   const note = (name: string) => () => fired.push(`${name} ${clock.monotonicMs()}`)
@@ -23,7 +23,7 @@ test('timers fire in the order of their deadlines, those of one moment in the or
   assert.equal(clock.waiting, 1)
 })
 
-test('a thousand timers in any order, half of them cancelled, a few by another', async () => {
+test('SimClock orders 1,000 shuffled timers and skips those cancelled beforehand or by another timer', async () => {
   const clock = new SimClock()
   const fired: number[] = []
   const delays = Array.from({ length: 1000 }, (_, i) => (i * 7919) % 1000)
@@ -39,7 +39,7 @@ test('a thousand timers in any order, half of them cancelled, a few by another',
   assert.equal(clock.waiting, 0)
 })
 
-test('promises settle before the next timer, however long their chain', async () => {
+test('SimClock settles a long promise chain before firing the next timer', async () => {
   const clock = new SimClock()
   const seen: string[] = []
   const chain = async () => {
@@ -53,7 +53,7 @@ test('promises settle before the next timer, however long their chain', async ()
   assert.deepEqual(seen, ['chain 10', 'its timer 11', 'second'])
 })
 
-test('runUntil stops at the moment that makes it true, or at the limit', async () => {
+test('SimClock.runUntil stops when the condition becomes true or the limit is reached', async () => {
   const clock = new SimClock()
   let count = 0
   const tick = () => {
@@ -69,7 +69,7 @@ test('runUntil stops at the moment that makes it true, or at the limit', async (
   assert.equal(clock.monotonicMs(), 130)
 })
 
-test('a cancelled timer stays cancelled, also twice, and after it has fired', async () => {
+test('SimClock tolerates cancelling a timer twice or after it has fired', async () => {
   const clock = new SimClock()
   let fired = 0
   const gone = clock.after(5, () => fired++)
@@ -83,7 +83,7 @@ test('a cancelled timer stays cancelled, also twice, and after it has fired', as
   assert.equal(fired, 1)
 })
 
-test('the wall can be set without a timer noticing', async () => {
+test('SimClock steps the wall clock without affecting timers', async () => {
   const clock = new SimClock()
   const startMs = clock.wallMs()
   let atMs = 0
@@ -96,12 +96,12 @@ test('the wall can be set without a timer noticing', async () => {
   assert.equal(clock.monotonicMs(), 100)
 })
 
-test('work that takes several turns of the event loop ends before time passes', async () => {
+test('SimClock finishes work that spans several event loop iterations before advancing time', async () => {
   const clock = new SimClock()
   const seenMs: number[] = []
   const loop = new Loop(function* () {
     for (let step = 0; step < 4; step++) {
-      // Each step uses up its turn, as on a busy machine.
+      // Each step exhausts its time slice, as on a busy machine.
       for (const end = performance.now() + 10; performance.now() < end; );
       seenMs.push(clock.monotonicMs())
       yield

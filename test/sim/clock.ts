@@ -1,23 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Time for the simulator. It stands still while code runs and jumps to the next deadline when told to; between two
- * timers all promises settle, as they do in Node. Work of the real world (files, modules loaded late, threads) does not
- * count: it is not waited for.
+ * Fake clock for simulations. Time stands still while code runs, and jumps to the next deadline when advanced. As in
+ * Node, promises settle between timers. Real asynchronous work (file I/O, dynamic imports, threads) is not awaited.
  */
 import type { Clock, Timer } from '../../src/lib/clock.ts'
 
 type Pending = { atMs: number; order: number; fire: (() => void) | null }
 
-/** 2026-01-01T00:00:00Z, so that timestamps in failures look like some. */
+/** 2026-01-01T00:00:00Z, so that timestamps in failure messages look realistic. */
 const START_OF_WALL_MS = 1_767_225_600_000
-/** Below that many there is nothing to gain by taking cancelled ones out before their time. */
+/** Compacting the heap is not worthwhile with fewer cancelled timers than this. */
 const FEW = 64
 
 export class SimClock implements Clock {
   #nowMs = 0
   #wallStartMs = START_OF_WALL_MS
   #order = 0
-  /** A binary heap: the next one is first. */
+  /** Binary min-heap ordered by deadline. */
   #heap: Pending[] = []
   #cancelled = 0
 
@@ -29,25 +28,25 @@ export class SimClock implements Clock {
     return this.#wallStartMs + this.#nowMs
   }
 
-  /** Somebody sets the clock on the wall; no timer notices. */
+  /** Steps the wall clock without affecting timers. */
   stepWall(byMs: number): void {
     this.#wallStartMs += byMs
   }
 
-  /** Timers that wait. */
+  /** Number of timers that have neither fired nor been cancelled. */
   get waiting(): number {
     return this.#heap.length - this.#cancelled
   }
 
   after(delayMs: number, fire: () => void): Timer {
-    // Node's setTimeout takes what is no positive number for the shortest delay it has.
+    // Like Node's setTimeout, treat any delay that is not a positive number as the minimum delay.
     const atMs = this.#nowMs + (delayMs > 0 ? delayMs : 0)
     const pending: Pending = { atMs, order: this.#order++, fire }
     this.#push(pending)
     return { cancel: () => this.#cancel(pending) }
   }
 
-  /** Lets time pass, and what is due in it happen in order. */
+  /** Advances time by `byMs` and fires the due timers in order. */
   async advance(byMs: number): Promise<void> {
     const untilMs = this.#nowMs + byMs
     await settle()
@@ -56,8 +55,8 @@ export class SimClock implements Clock {
   }
 
   /**
-   * Lets time pass until `condition` holds, looking after every timer; true if it does, within `limitMs`. Time stands
-   * at the moment it came true, or at the limit.
+   * Advances time until `condition` holds, checking after every timer, or until `limitMs` has passed. Returns whether
+   * the condition holds. Time stops at whichever happens first.
    */
   async runUntil(condition: () => boolean, limitMs: number): Promise<boolean> {
     const untilMs = this.#nowMs + limitMs
@@ -72,7 +71,10 @@ export class SimClock implements Clock {
     return true
   }
 
-  /** Lets time pass up to the next timer, within `limitMs`, and what that brings about happen; false: there is none. */
+  /**
+   * Advances to the next timer within `limitMs`, fires it and waits for the resulting work. Returns false if there is
+   * no such timer.
+   */
   async step(limitMs: number): Promise<boolean> {
     const untilMs = this.#nowMs + limitMs
     const fired = this.#fireNext(untilMs)
@@ -102,7 +104,7 @@ export class SimClock implements Clock {
     if (pending.fire === null) return
     pending.fire = null
     this.#cancelled++
-    // A timer that is moved with every message would fill the heap until the first of its deadlines.
+    // Without compaction, a timer that is reset on every message would fill the heap until its first deadline.
     if (this.#cancelled < FEW || this.#cancelled * 2 < this.#heap.length) return
     this.#heap = this.#heap.filter(({ fire }) => fire !== null).toSorted((a, b) => (before(a, b) ? -1 : 1))
     this.#cancelled = 0
@@ -139,7 +141,7 @@ export class SimClock implements Clock {
   }
 }
 
-/** Of two at the same moment the one that was asked for first. */
+/** Orders timers by deadline, and then by creation. */
 function before(a: Pending, b: Pending): boolean {
   return a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order)
 }
@@ -147,8 +149,9 @@ function before(a: Pending, b: Pending): boolean {
 let settling: Promise<void> | null = null
 
 /**
- * Lets the real loop turn until no promise is left that could go on by itself. Long work rests until the next turn, and on
- * a busy machine any work is long. Several callers wait together, as each would wait for the turns of the others.
+ * Runs the real event loop until no promise or immediate is pending. Long-running work yields until the next iteration,
+ * and on a busy machine any work can be long-running. Concurrent callers share one flush, because each would otherwise
+ * wait for the immediates of the others.
  */
 function settle(): Promise<void> {
   settling ??= turn().finally(() => (settling = null))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Several real fleet controllers in simulated time. They read each other's GlobalServices from memory, through the same trimming
- * and parsing as from an API server. Each has a DNS server that resolves names as RFC 4592 says.
+ * Runs several real fleet controllers in simulated time. They read each other's GlobalServices from memory, with the
+ * same trimming and parsing as from an API server. Each has a fake DNS server that resolves wildcards as in RFC 4592.
  */
 import assert from 'node:assert/strict'
 import type { Borders } from '../../src/fleet/named-addresses.ts'
@@ -23,22 +23,25 @@ import { core } from '../model/objects.ts'
 import { SimClock } from './clock.ts'
 
 export const ZONE = 'lb.example.com'
-/** Every Service of a cluster has this address. */
+/** Load balancer address of all Services in each simulated cluster. */
 export const ADDRESSES: Readonly<Record<string, string>> = { a: '192.0.2.1', b: '192.0.2.2', c: '192.0.2.3' }
 
 const unused = () => assert.fail('the simulation has no API server')
 
 export class SimFleet {
   readonly clock = new SimClock()
-  /** What each API server has, by cluster and then by `namespace/name`. */
+  /** GlobalServices stored in each API server, keyed by cluster and then by `namespace/name`. */
   readonly stored = new Map<string, Map<string, Said>>()
-  /** Pairs such as `a/c` of clusters that cannot read each other. */
+  /** Pairs of clusters, such as `a/c`, that cannot read each other. */
   readonly cuts = new Set<string>()
   readonly controllers = new Map<string, SimController>()
-  /** The clusters that have a DNS server. */
+  /** Clusters that have a DNS server. */
   nameServers: readonly string[]
 
-  /** Clusters that are not in `ADDRESSES` have no controller. Their objects come from `store`. */
+  /**
+   * Creates a controller for each named cluster that is in `ADDRESSES`. The objects of other clusters are provided with
+   * `store`.
+   */
   constructor(names: readonly string[], allowlist: Pick<Borders, 'services' | 'nodes'> = { services: [], nodes: [] }) {
     this.nameServers = names.filter((name) => name in ADDRESSES)
     for (const name of names) this.stored.set(name, new Map())
@@ -49,7 +52,7 @@ export class SimFleet {
     return this.controllers.get(name) ?? assert.fail(`cluster ${name} has no controller`)
   }
 
-  /** Stores a GlobalService in the API server of a cluster, where the others read it; null deletes it. */
+  /** Stores a GlobalService in a cluster's API server, from which the other clusters read it. Null deletes it. */
   store(cluster: string, key: string, object: KubeObject | null): void {
     const trimmed = object && partOf(object)
     if (trimmed) this.stored.get(cluster)?.set(key, parseSaid(trimmed, true))
@@ -57,13 +60,13 @@ export class SimFleet {
     for (const controller of this.controllers.values()) controller.fleet.change(key)
   }
 
-  /** Cuts the link between two clusters, or restores it. */
+  /** Partitions or reconnects two clusters. */
   setCut(one: string, other: string, isCut: boolean): void {
     for (const pair of [`${one}/${other}`, `${other}/${one}`]) this.cuts[isCut ? 'add' : 'delete'](pair)
     for (const controller of this.controllers.values()) controller.fleet.change(null)
   }
 
-  /** Lets all controllers write their status and read that of the others. */
+  /** Advances time until all controllers have written their status and read that of the others. */
   async settle(): Promise<void> {
     await this.clock.advance(900)
   }
@@ -79,7 +82,7 @@ export function buildGlobalService(key: string, spec: unknown, status?: unknown)
 export class SimController {
   readonly fleet: Fleet
   readonly own: OwnCluster
-  /** What the balancer and ExternalDNS were given, by GlobalService. */
+  /** Results published to the balancer and ExternalDNS, keyed by GlobalService. */
   readonly published = new Map<string, FleetOutcome>()
   probed: ReadonlyMap<string, ProbedMember> = new Map()
   /** A test may add real publishers. */
@@ -89,7 +92,7 @@ export class SimController {
   readonly #name: string
   readonly #world: SimFleet
   readonly #builder = new ZoneBuilder()
-  /** What this cluster read last of each other one. */
+  /** Objects that this cluster last read from each remote cluster. */
   readonly #cache = new Map<string, ReadonlyMap<string, Said>>()
   #records: readonly RecordSet[] = []
   #version = 0
@@ -145,7 +148,7 @@ export class SimController {
     )
   }
 
-  /** Returns the addresses that an A query may get, separated by spaces, or SERVFAIL, NODATA or NXDOMAIN. */
+  /** Returns the space-separated addresses that an A query may return, or SERVFAIL, NODATA or NXDOMAIN. */
   resolve(name: string): string {
     const exists = (one: string) => this.#records.some((set) => `.${set.name}`.endsWith(`.${one}.`))
     const owner = exists(name) ? name : `*.${listAncestors(name, ZONE).find(exists)}`

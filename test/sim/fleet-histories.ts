@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Random histories of a fleet: after each, clients have to reach a cluster that serves. */
+/** Property test with random histories of fleet failures: after each history, clients must reach a healthy cluster. */
 import assert from 'node:assert/strict'
 import * as fc from 'fast-check'
 import type { FleetScene } from '../../src/fleet/decide.ts'
@@ -12,14 +12,21 @@ const SERVICES: readonly FleetScene['service'][] = [
   { policy: 'failover', failbackMs: 'manual' },
 ]
 const HOUR_MS = 3_600_000
-/** By then, each way has to lead to a cluster that serves. */
+/** Time after which the address, DNS and balancer must all point to a healthy cluster. */
 const PATIENCE_SECONDS = 20
 
 /**
- * What happens. `-a` the member a fails its checks, `+a` it passes them, `0a` it has no endpoints, `1a` it has some, `~a` it is
- * drained, `=a` no more, `xa` the whole cluster is lost, `oa` it comes back, `fa` its API server is away, `ta` it is back, `ra`
- * its fleet controller restarts, `ca` its clock jumps, `a/b` the link between a and b is cut, `a|b` it works again, `60`
- * seconds pass. The witness is `*`.
+ * Applies one event to the fleet model. The notation for a member `a` is:
+ *
+ * - `-a` / `+a`: it fails / passes its health checks.
+ * - `0a` / `1a`: it has no endpoints / has endpoints.
+ * - `~a` / `=a`: it is drained / undrained.
+ * - `xa` / `oa`: the whole cluster fails / recovers.
+ * - `fa` / `ta`: its API server becomes unavailable / available.
+ * - `ra`: its fleet controller restarts.
+ * - `ca`: its clock jumps ahead.
+ * - `a/b` / `a|b`: it is partitioned from / reconnected to `b`. The witness is `*`.
+ * - `60`: 60 seconds pass.
  */
 export function happen(fleet: FleetModel, word: string): void {
   const [what = '', ...rest] = word
@@ -28,7 +35,7 @@ export function happen(fleet: FleetModel, word: string): void {
   if (/^\d\d/.test(word)) return void (fleet.nowMs += Number(word) * 1000)
   if (rest[0] === '/') return void fleet.cuts.add(word.replace('/', ''))
   if (rest[0] === '|') return void fleet.cuts.delete(word.replace('|', ''))
-  assert.ok(member, `no event: ${word}`)
+  assert.ok(member, `unknown event: ${word}`)
   if (what === '-' || what === '+') member.isUp = what === '+'
   else if (what === '0' || what === '1') member.endpoints = Number(what)
   else if (what === '~' || what === '=') member.isDrained = what === '~'
@@ -43,9 +50,9 @@ type History = Readonly<{
   service: FleetScene['service']
   hasWitness: boolean
   names: readonly string[]
-  /** Each with the rounds after it. */
+  /** Events, each with the number of rounds to run after it. */
   events: readonly (readonly [word: string, rounds: number])[]
-  /** How old the reports are that clusters read, in rounds. */
+  /** Ages of the reports that clusters read, in rounds. */
   delays: readonly number[]
 }>
 
@@ -77,7 +84,10 @@ const history = fc
     })
   })
 
-/** `seed`: the same histories each time. Throws with the shortest history after which a way leads to a cluster that does not serve, though one does. */
+/**
+ * Checks `count` random failure histories. Throws with the shortest one after which traffic goes to an unhealthy
+ * cluster although a healthy one exists. The same `seed` gives the same histories.
+ */
 export function checkHistories(count: number, seed?: number): void {
   const property = fc.property(history, ({ events, delays, ...options }) => {
     let asked = 0
@@ -90,18 +100,19 @@ export function checkHistories(count: number, seed?: number): void {
     for (let second = 0; second < PATIENCE_SECONDS; second++) fleet.round(1000)
     const { fine, serving, targets } = fleet
     if (fine === '' || fleet.isBeyondHelp) return
-    // With the policy `all`, nobody can have a better route than a cluster that fails and cannot change its own.
+    // With the policy `all`, no cluster can have a better route than a failing cluster that is unable to change its
+    // route.
     const isShared = options.service.policy === 'all' && serving.split('').some((name) => fine.includes(name))
     assert.ok(
       serving !== '' && (isShared || isWithin(serving, fine)),
-      `the address leads to '${serving}', and not to ${fine}`,
+      `the address is routed to '${serving}', expected only healthy clusters (${fine})`,
     )
     for (const [name, { to, isKnown }] of targets) {
-      // A cluster that fails and reaches no other one sends clients to all of them.
+      // A failing cluster that cannot reach any other cluster sends clients to all of them.
       if (!isKnown && to.split('').some((each) => fine.includes(each))) continue
       assert.ok(
         to !== '' && isWithin(to, fine),
-        `names and the balancer of ${name} lead to '${to}', and not to ${fine}`,
+        `DNS and the balancer of ${name} point to '${to}', expected only healthy clusters (${fine})`,
       )
     }
   })

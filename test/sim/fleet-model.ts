@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A fleet in which every cluster sees, reports and decides in turn, and clients that come by address, name and balancer. */
+/**
+ * Round-based model of a fleet. Each cluster probes, reports and decides in every round, and the model shows where
+ * clients arrive by address, DNS and balancer.
+ */
 import { decide, type FleetDecision, type FleetScene } from '../../src/fleet/decide.ts'
 import type { ClusterReport } from '../../src/fleet/report.ts'
 import { seenNow, unseen } from '../../src/fleet/sighting.ts'
@@ -12,9 +15,12 @@ export type ModelMember = {
   endpoints: number
   isDrained: boolean
   isLost: boolean
-  /** Its API server is away: nobody reads it, and its routes stay. Its fleet controller still fills its DNS server. */
+  /**
+   * Whether the cluster's API server is unavailable. Other clusters cannot read it and its routes stay unchanged, but
+   * its fleet controller still updates its DNS server.
+   */
   isFrozen: boolean
-  /** Its clock is ahead of the others, in ms. */
+  /** How far the cluster's clock is ahead of the others, in milliseconds. */
   aheadMs: number
 }
 
@@ -22,24 +28,24 @@ export type FleetOptions = Pick<FleetScene, 'service'> &
   Readonly<{
     names: readonly string[]
     hasWitness?: boolean
-    /** How many rounds old the reports are that a cluster reads. */
+    /** Returns the age, in rounds, of a report that a cluster reads. */
     delay?: () => number
   }>
 
-/** Between two decisions of a cluster. */
+/** Time between two decisions of a cluster. */
 const ROUND_MS = 200
-/** Reports that may still be read. */
+/** Number of past rounds whose reports can still be read. */
 const MOST_ROUNDS = 15
 const IPS = [parseIp('192.0.2.1')].flatMap((ip) => ip ?? [])
 
 export class FleetModel {
   readonly members: ReadonlyMap<string, ModelMember>
-  /** Pairs `ab` of clusters that cannot reach each other; `a*`: a does not reach the witness. */
+  /** Pairs such as `ab` of clusters that cannot reach each other. `a*` means that a cannot reach the witness. */
   readonly cuts = new Set<string>()
   readonly decisions = new Map<string, FleetDecision>()
-  /** What speakers announce. */
+  /** Route that each cluster's speakers announce. */
   readonly #routes = new Map<string, FleetRoute>()
-  /** What all clusters wrote, the last round first. */
+  /** Reports written by all clusters, most recent round first. */
   #written: ReadonlyMap<string, ClusterReport>[] = []
   nowMs = 0
   readonly #options: FleetOptions
@@ -50,7 +56,7 @@ export class FleetModel {
     this.members = new Map(options.names.map((name) => [name, { ...member }]))
   }
 
-  /** Everybody decides until nothing changes. Throws if that never happens. */
+  /** Runs rounds until the routes stop changing. Throws if they do not converge. */
   settle(): void {
     let unchanged = 0
     for (let round = 0; round < 40; round++) {
@@ -59,10 +65,10 @@ export class FleetModel {
       unchanged = before === this.#announced() ? unchanged + 1 : 0
       if (unchanged > 3) return
     }
-    throw new Error(`the clusters never agree: ${this.#announced()}`)
+    throw new Error(`the clusters did not converge: ${this.#announced()}`)
   }
 
-  /** All clusters decide at the same moment, from what the others said a moment ago. */
+  /** Runs one round, in which all clusters decide simultaneously based on the others' recent reports. */
   round(afterMs = ROUND_MS): void {
     this.nowMs += afterMs
     const living = this.#living()
@@ -89,7 +95,10 @@ export class FleetModel {
     if (!this.members.get(self)?.isFrozen) this.#routes.set(self, decision.route)
   }
 
-  /** Its API server is back. Its fleet controller leads again, and begins with the routes that it finds. */
+  /**
+   * Makes a cluster's API server available again. Its fleet controller regains leadership and starts from the existing
+   * routes.
+   */
   thaw(name: string): void {
     const member = this.members.get(name)
     if (!member?.isFrozen) return
@@ -97,7 +106,7 @@ export class FleetModel {
     if (!member.isLost) this.restore(name)
   }
 
-  /** The fleet controller starts again, or the whole cluster with the routes that it had. */
+  /** Restarts a cluster's fleet controller, or the whole cluster, with its previous routes. */
   restore(name: string): void {
     const member = this.members.get(name)
     const route = this.#routes.get(name)
@@ -109,7 +118,10 @@ export class FleetModel {
     }
   }
 
-  /** Where clients of the address arrive: the lowest rank of those that announce. Empty if nobody does. */
+  /**
+   * Clusters that receive traffic for the anycast address: the announcing ones with the lowest rank. Empty if none
+   * announces.
+   */
   get serving(): string {
     const ranks = this.#living().flatMap((name) => {
       const route = this.#routes.get(name)
@@ -119,7 +131,7 @@ export class FleetModel {
     return ranks.flatMap(({ name, rank }) => (rank === best ? name : [])).join('')
   }
 
-  /** By cluster: where its DNS server and its balancer send clients, and whether it knows that anybody serves. */
+  /** For each cluster, where its DNS server and balancer send clients, and whether it knows of any serving cluster. */
   get targets(): ReadonlyMap<string, Readonly<{ to: string; isKnown: boolean }>> {
     const { names, service } = this.#options
     const addresses = new Map(names.map((name) => [name, IPS]))
@@ -132,7 +144,7 @@ export class FleetModel {
     return new Map(living)
   }
 
-  /** Clusters that answer clients well. */
+  /** Clusters that can serve clients successfully. */
   get fine(): string {
     return this.#living()
       .filter((name) => this.#answers(name))
@@ -140,8 +152,9 @@ export class FleetModel {
   }
 
   /**
-   * Whether a cluster that fails keeps its routes, and nobody can do anything about it: those that serve are cut off from
-   * it, or cannot change their routes either, or it has the first rank, as it stood in for another one that fails.
+   * Whether a failing cluster keeps its routes and no other cluster can override them. This happens if the healthy
+   * clusters are partitioned from it or cannot change their routes either, or if it holds the first rank after taking
+   * over from another failing cluster.
    */
   get isBeyondHelp(): boolean {
     const fine = this.fine.split('')

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A stranger that sends one request after another on each of its connections, until its parent hangs up. */
+/**
+ * Floods a server with back-to-back HTTP requests on several connections, as an unauthenticated client in a child
+ * process that runs until its parent disconnects.
+ */
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { Agent as PlainAgent, request as plainRequest } from 'node:http'
@@ -12,16 +15,16 @@ export type Flood = Readonly<{
   port: number
   path: string
   connections: number
-  /** Of the loopback network: where it comes from. */
+  /** Source address, in the loopback network. */
   localAddress: string
-  /** Null: GET. Else text of a POST, `repeated` many times between its ends. */
+  /** Body of a POST request: `start`, then `repeated` `times` times, then `end`. Null sends GET requests. */
   body: Readonly<{ start: string; repeated: string; times: number; end: string }> | null
 }>
 
-/** How many answers it got, and how often the server hung up on it. */
+/** Result of an HTTP flood: the number of responses, and how often the server closed the connection. */
 export type Flooded = Readonly<{ answers: number; cut: number }>
 
-/** Resolves when it has begun; the answer ends it, and tells how it went. */
+/** Starts an HTTP flood. Resolves to a function that stops it and returns its statistics. */
 export async function beginFlood(flood: Flood): Promise<() => Promise<Flooded>> {
   const child = fork(join(import.meta.dirname, 'flood.ts'), ['begin'])
   child.send(flood)
@@ -42,7 +45,7 @@ async function run({ secure, body, connections, ...place }: Flood): Promise<void
   const flooded = { answers: 0, cut: 0 }
   const send = async () => {
     const sent = (secure ? request : plainRequest)(options).end(text)
-    sent.on('error', () => undefined) // also after an answer
+    sent.on('error', () => undefined) // Errors can also occur after the response.
     try {
       const [response] = await once(sent, 'response')
       response.resume()

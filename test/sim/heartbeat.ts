@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Clock } from '../../src/lib/clock.ts'
 
-/** What a simulated reflex heard of the program that it acts for, as in src/os/native/heartbeat.c. */
+/**
+ * Watchdog of a simulated fast path. It tracks heartbeats from the JavaScript thread, as the native implementation
+ * does.
+ */
 export class SimHeartbeat {
-  /** The clock of the program's timers. */
+  /** Clock of the process's JavaScript timers. */
   readonly #clock: Pick<Clock, 'monotonicMs'>
   #lastMs = 0
   #withinMs = 0
@@ -12,7 +15,7 @@ export class SimHeartbeat {
     this.#clock = clock
   }
 
-  /** Answers how long the last one is ago if this one was overdue, else 0. */
+  /** Records a heartbeat. Returns the milliseconds since the previous one if this one was overdue, and 0 otherwise. */
   beat(withinMs: number): number {
     const { overdueMs } = this
     this.#withinMs = withinMs

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Random histories in which the clusters have differing specs: no DNS server may deny a name that a cluster serves. */
+/**
+ * Property test with random histories in which GlobalService specs differ between clusters: no DNS server may return
+ * NXDOMAIN or NODATA for a name that a cluster serves.
+ */
 import assert from 'node:assert/strict'
 import * as fc from 'fast-check'
 import { type SimController, SimFleet, ZONE } from './fleet-controllers.ts'
@@ -27,7 +30,10 @@ function covers(hostname: string, question: string): boolean {
   return hostname.startsWith('*.') ? question.endsWith(hostname.slice(1)) : question === hostname
 }
 
-/** Throws with the shortest history in which a name is denied. The same `seed` gives the same histories. */
+/**
+ * Checks `count` random histories. Throws with the shortest one in which a served name gets a negative DNS answer. The
+ * same `seed` gives the same histories.
+ */
 export async function checkHostnameHistories(count: number, seed?: number): Promise<void> {
   const property = fc.asyncProperty(history, async (events) => {
     const world = new SimFleet(CLUSTERS)
@@ -45,14 +51,17 @@ export async function checkHostnameHistories(count: number, seed?: number): Prom
   await fc.assert(property, { numRuns: count, ...(seed !== undefined && { seed }) })
 }
 
-/** `applied` has the hostnames of each copy, by `cluster namespace/name`. */
+/**
+ * Checks the DNS answers of all clusters. `applied` maps `cluster namespace/name` to the hostnames of that copy of a
+ * GlobalService.
+ */
 function checkAnswers(world: SimFleet, applied: ReadonlyMap<string, readonly string[]>): void {
   for (const question of QUESTIONS) {
     const answers = CLUSTERS.map((name) => world.get(name).resolve(question))
     const context = `${question}: ${answers.join(', ')}`
     const copies = [...applied].filter(([, hostnames]) => hostnames.some((hostname) => covers(hostname, question)))
     const keys = copies.map(([copy]) => copy.slice(copy.indexOf(' ') + 1))
-    // A name that the last cluster has removed is gone everywhere.
+    // Once the last cluster has removed a name, no DNS server may serve it.
     if (keys.length === 0 && world.cuts.size === 0) assert.ok(answers.every(isDenial), context)
     if (keys.length === 0 || !answers.some((answer) => /^\d/.test(answer))) continue
     for (const controller of world.controllers.values()) {
@@ -67,7 +76,10 @@ function isDenial(answer: string): boolean {
   return answer === 'NXDOMAIN' || answer === 'NODATA'
 }
 
-/** The documented limit: if a server knows no address for the apex or for the parent of another name, it answers NODATA. */
+/**
+ * Returns whether a documented limitation applies: a server that knows no address for the zone apex, or for the parent
+ * of another name, returns NODATA.
+ */
 function isEmptyParent(controller: SimController, question: string): boolean {
   const isParent = question === ZONE || controller.records.some((set) => set.name.endsWith(`.${question}.`))
   return isParent && controller.resolve(question) === 'NODATA'

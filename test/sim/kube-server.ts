@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * An API server of few words for what the real one does not do at will: it serves lists in pages and watches from any
- * version it still has, and can be told to refuse, to forget, and to cut its answers anywhere.
+ * Minimal fake API server for behavior that a real one cannot produce on demand. It serves paginated lists and watches
+ * from any retained version, and can inject errors, compact its history and truncate responses at any byte.
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -14,14 +14,17 @@ type Watcher = { readonly response: ServerResponse; readonly from: number; writt
 export type Refusal = Readonly<{ status: number; headers?: Readonly<Record<string, string>>; message?: string }>
 
 export class KubeServer {
-  /** Every request as `list`, `list+` (a further page), `version` (a list of one) or `watch VERSION`, refused ones included. */
+  /**
+   * Every request, including rejected ones, as `list`, `list+` (a continuation), `version` (a minimal list that only
+   * fetches the resourceVersion) or `watch VERSION`.
+   */
   readonly requests: string[] = []
   readonly url: string
-  /** How many objects a page has at most, whatever the client wants. */
+  /** Maximum number of objects per list page, regardless of the client's limit. */
   pageSize = 500
-  /** Asked of each request before it is served. */
+  /** Hook that is called before each request is served. A non-null result is sent as an error response. */
   refuse: (what: string, query: URLSearchParams) => Refusal | null = () => null
-  /** Bytes of each watch after which its connection is cut; null: never. */
+  /** Number of bytes after which each watch connection is closed, or null for no limit. */
   cutAfterBytes: number | null = null
   readonly #server: Server
   readonly #path: string
@@ -74,13 +77,13 @@ export class KubeServer {
     this.#change({ version: this.#version, type: 'DELETED', object: { ...object, metadata } })
   }
 
-  /** Watches can begin at the present version or later only. */
+  /** Drops the history, so that watches can start only from the current version or later. */
   compact(): void {
     this.#compacted = this.#version
     this.#changes = []
   }
 
-  /** As from a backup: nothing is there, and versions go on from another one. */
+  /** Simulates a restore from backup: removes all objects and continues from the given version. */
   restore(version: number): void {
     this.#version = version
     this.#compacted = 0
@@ -88,12 +91,12 @@ export class KubeServer {
     this.#objects.clear()
   }
 
-  /** To all watches, as it is. */
+  /** Writes raw text to all open watches. */
   write(text: string): void {
     for (const watch of this.#watches) this.#writeTo(watch, text)
   }
 
-  /** Ends all watches: with their connection, or in good order. */
+  /** Ends all watches, either by destroying the connection (`cut`) or cleanly. */
   end({ cut }: { cut: boolean }): void {
     for (const { response } of this.#watches) {
       if (cut) response.destroy()
@@ -102,7 +105,7 @@ export class KubeServer {
     this.#watches.clear()
   }
 
-  /** All watches stay open and hear nothing more, as over connections that died unnoticed. */
+  /** Stops sending events but leaves all watch connections open, as if they had died undetected. */
   strand(): void {
     this.#watches.clear()
   }
@@ -137,7 +140,10 @@ export class KubeServer {
     response.end(JSON.stringify({ kind: 'List', metadata, items: all.slice(Number(from), end) }))
   }
 
-  /** From a version that is still to come, the real one is silent until then, and says nothing of it. */
+  /**
+   * Serves a watch. Like the real API server, it accepts a future version without an error and sends nothing until that
+   * version is reached.
+   */
   #watch(response: ServerResponse, from: number): void {
     response.flushHeaders()
     if (from < this.#compacted) {

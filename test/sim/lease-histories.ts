@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Random histories of a strict GlobalService in simulated time: the real rounds of the fleet controllers against three API
- * servers, with cuts, slow and lost requests, restarts, deleted Leases, clocks that run fast, and any wishes.
+ * Randomized simulation of a single-active (strict) GlobalService. It runs the fleet controllers' real Lease rounds
+ * against three API servers, with partitions, slow and lost requests, restarts, deleted Leases, fast clocks and
+ * arbitrary lease intents.
  */
 import assert from 'node:assert/strict'
 import { LEASE_MS, type Wish } from '../../src/fleet/quorum.ts'
@@ -14,18 +15,18 @@ import { SimClock } from './clock.ts'
 
 const SERVERS = ['a', 'b', 'w']
 const WISHES: readonly Wish[] = ['take', 'take', 'keep', 'leave']
-/** For so long after its permit has ended, a cluster may still have routes. */
+/** Time for which a cluster may still have routes after its permit expires. */
 const WITHDRAWAL_MS = 4000
 const STEP_MS = 500
-/** A leftover Lease is renewed once more by a slow request, ends, and is taken in a later round. */
+/** Time for a leftover Lease to be renewed once more by a slow request, expire, and be acquired in a later round. */
 const SETTLED_MS = 2 * LEASE_MS + 10_000
 
-/** An API server that answers within this time must cause no outage. */
+/** An API server that responds within this time must not cause an outage. */
 const SLOW_MS = 5000
-/** Speakers ask once a second, and the deadline of a DNS server is rounded down to a second. */
+/** Required safety margin: speakers poll once per second, and a DNS server's deadline is rounded down to a second. */
 const RESERVE_MS = 2000
 
-/** The delays of a request and of its answer, in ms, for a request that is sent at `nowMs`. */
+/** Returns the request and response delays, in milliseconds, for a request sent at `nowMs`. */
 type Latency = (random: () => number, nowMs: number) => readonly [number, number]
 const SLOW_LATENCIES: readonly Latency[] = [
   () => [SLOW_MS, 0],
@@ -40,7 +41,7 @@ const SLOW_LATENCIES: readonly Latency[] = [
 
 type Open = (options: LeaseRoundsOptions) => LeaseRounds
 
-/** An API server with room for one Lease. */
+/** Fake API server that stores a single Lease. */
 class LeaseStore {
   lease: Readonly<Record<string, unknown>> | null = null
   #uid = ''
@@ -64,7 +65,7 @@ class LeaseStore {
     return this.lease
   }
 
-  /** Applies a JSON patch (RFC 6902) completely or not at all. */
+  /** Applies a JSON patch (RFC 6902) atomically. */
   #patch(operations: unknown): unknown {
     const lease = structuredClone(this.lease)
     for (const operation of listAt({ operations }, 'operations')) {
@@ -86,15 +87,15 @@ function fault(code: KubeFaultCode): KubeFault {
 export class History {
   readonly clock = new SimClock()
   readonly stores = new Map(SERVERS.map((name) => [name, new LeaseStore(name)]))
-  /** By `cluster server`: the longest delay in each direction; Infinity: cut. */
+  /** Maximum one-way delay, keyed by `cluster server`. Infinity is a partition. */
   readonly delays = new Map<string, number>()
-  /** By API server: replaces the delays of all requests that are not cut. */
+  /** Latency model per API server. It overrides `delays`, except for partitions. */
   readonly latencies = new Map<string, Latency>()
-  /** As `cluster server`: requests are carried out, but their answers never arrive. */
+  /** Pairs `cluster server` whose requests are executed but whose responses are lost. */
   readonly losesAnswers = new Set<string>()
   readonly members: readonly string[]
   readonly rounds = new Map<string, LeaseRounds>()
-  /** By cluster: until when its speakers may announce. They outlive their fleet controller. */
+  /** Time until which each cluster's speakers may announce. Permits outlive the fleet controller that issued them. */
   readonly permits = new Map<string, number>()
   readonly #random: () => number
   readonly #open: Open
@@ -107,7 +108,7 @@ export class History {
   }
 
   pick<T>(values: readonly T[]): T {
-    return values[Math.floor(this.#random() * values.length)] ?? assert.fail('nothing to pick')
+    return values[Math.floor(this.#random() * values.length)] ?? assert.fail('cannot pick from an empty list')
   }
 
   restart(self: string, wish: Wish): void {
@@ -115,7 +116,7 @@ export class History {
     this.rounds.set(self, this.startReplica(self, wish))
   }
 
-  /** Starts one more fleet controller that writes the Leases for this cluster. */
+  /** Starts an additional fleet controller replica that writes the Leases for a cluster. */
   startReplica(self: string, wish: Wish): LeaseRounds {
     const { clock, members } = this
     const [offsetMs, rate] = [this.#random() * 1e6, 1 + this.#random() * 0.02]
@@ -138,7 +139,7 @@ export class History {
     this.pick([delay, delay, delay, wish, wish, restart, remove])()
   }
 
-  /** Lets time pass, and fails if two clusters may serve at the same time. Returns those that served at every step. */
+  /** Advances time, and fails if two clusters can serve at once. Returns the clusters that served throughout. */
   async pass(ms: number): Promise<readonly string[]> {
     let steady = this.members
     for (let leftMs = ms; leftMs > 0; leftMs -= STEP_MS) {
@@ -155,7 +156,7 @@ export class History {
     return steady
   }
 
-  /** A request may arrive long after its sender has given up. */
+  /** Sends a simulated request, which may reach the server long after the sender has timed out. */
   async #send(cluster: string, server: string, request: KubeRequest): Promise<unknown> {
     const mostMs = this.delays.get(`${cluster} ${server}`) ?? 5
     const timeout = sleep(this.clock, request.timeoutMs ?? 0).then(() => fault('timeout'))
@@ -172,7 +173,7 @@ export class History {
   }
 }
 
-/** Plays the histories with the seeds from 1 on. Throws for the first one that fails. */
+/** Runs the histories with seeds 1 to `count`, and throws for the first that fails. */
 export async function checkLeaseHistories(count: number, open: Open): Promise<void> {
   for (let seed = 1; seed <= count; seed++) {
     await play(randomFrom(seed), open).catch((cause: unknown) => assert.fail(`seed ${seed}: ${String(cause)}`))
@@ -180,8 +181,8 @@ export async function checkLeaseHistories(count: number, open: Open): Promise<vo
 }
 
 /**
- * Plays one history. Throws if two clusters serve at once, or if nobody serves after the faults have ended, or if the holder
- * then stops because any one API server is away, or because the others answer slowly.
+ * Runs one random history. Throws if two clusters serve at once, if none serves after the faults have ended, or if the
+ * holder then stops serving because one API server is unavailable or the others are slow.
  */
 async function play(random: () => number, open: Open): Promise<void> {
   const history = new History(random, open)
@@ -197,20 +198,23 @@ async function play(random: () => number, open: Open): Promise<void> {
   const away = history.pick(SERVERS)
   for (const cluster of members) delays.set(`${cluster} ${away}`, Infinity)
   const [holder = 'nobody'] = await history.pass(2 * LEASE_MS)
-  assert.ok(eager.includes(holder), `${holder} serves all the time, and ${eager.join(' or ')} should`)
+  assert.ok(eager.includes(holder), `the continuously serving cluster is ${holder}, expected ${eager.join(' or ')}`)
   if (random() < 0.5) delays.clear()
   await checkSlowApiServers(history, holder)
   for (const one of rounds.values()) one.close()
 }
 
-/** While its own API server is slow, leader election may let a second replica of the holder write, too. */
+/**
+ * Checks that the holder keeps its lease while API servers are slow. Leader election may then let a second replica of
+ * the holder write too.
+ */
 async function checkSlowApiServers(history: History, holder: string): Promise<void> {
   for (const server of SERVERS) history.latencies.set(server, history.pick(SLOW_LATENCIES))
   const second = history.pick([true, false]) ? history.startReplica(holder, 'take') : null
   for (let passedMs = 0; passedMs < 3 * LEASE_MS; passedMs += STEP_MS) {
     await history.pass(STEP_MS)
     const leftMs = history.rounds.get(holder)?.leftMs ?? 0
-    assert.ok(leftMs > RESERVE_MS, `after ${passedMs} ms of slow answers, ${holder} has only ${leftMs} ms left`)
+    assert.ok(leftMs > RESERVE_MS, `after ${passedMs} ms of slow responses, ${holder} has only ${leftMs} ms left`)
   }
   second?.close()
 }

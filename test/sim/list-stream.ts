@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The answer of an API server to a list request, for fakes of `KubeApi.stream`. */
+/** Builds the API server's response to a list request, for fakes of `KubeApi.stream`. */
 
-/** Yields a list with one chunk for each item. `continueToken` is that of the next page; '' if there is none. */
+/**
+ * Yields a JSON list response with one chunk per item. `continueToken` is the token for the next page, or '' on the
+ * last page.
+ */
 export async function* streamList(items: Iterable<unknown>, continueToken = ''): AsyncGenerator<Buffer> {
   const metadata = await Promise.resolve({ resourceVersion: '1', continue: continueToken })
   yield Buffer.from(`{"metadata":${JSON.stringify(metadata)},"items":[`)

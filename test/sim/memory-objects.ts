@@ -17,28 +17,28 @@ import {
 } from '../../src/lib/object.ts'
 import { validateStructure } from '../../src/manifests/schema.ts'
 
-/** An API server in memory. test/contract/ holds it to the suite that the real sources pass. */
+/** In-memory API server. The contract tests run it against the same suite as the real object sources. */
 export class MemoryObjects {
   readonly objects = new Map<string, KubeObject>()
   readonly statusWrites: StatusWrite[] = []
   readonly eventWrites: EventWrite[] = []
-  /** Refused, as the object had changed. */
+  /** Status writes that were rejected because of a resourceVersion conflict. */
   readonly outdatedWrites: StatusWrite[] = []
-  /** How many of the next writes fail. */
+  /** Number of upcoming writes that fail. */
   faults = 0
-  /** While it is not resolved, writes wait for it. */
+  /** Writes block until this promise resolves. */
   gate: Promise<void> = Promise.resolve()
   /** Status writes for which this returns true fail, and the writer retries them. */
   failsWrite: (write: StatusWrite) => boolean = () => false
   readonly #listeners = new Set<ObjectListener>()
-  /** Null: objects have no resourceVersion, as in files. */
+  /** Next resourceVersion, or null if objects are unversioned, as in manifest files. */
   #version: number | null
 
   constructor({ versioned = false } = {}) {
     this.#version = versioned ? 1 : null
   }
 
-  /** A client of this API: a source of its objects and a sink for what is written about them. */
+  /** Returns a client that watches the objects and writes their status and events. */
   open(): ObjectSource & ObjectSink {
     let listening: ObjectListener | null = null
     return {
@@ -57,7 +57,10 @@ export class MemoryObjects {
     }
   }
 
-  /** As `kubectl apply`: what the user says is replaced; status and our annotation stay. Refuses what the schema does. */
+  /**
+   * Applies objects like `kubectl apply`: replaces user-owned fields and keeps the status and the controller's pool
+   * annotation. Fails the test if an object violates the schema.
+   */
   apply(...objects: readonly KubeObject[]): void {
     const events = objects.flatMap((object): ObjectEvent[] => {
       const checked = validateStructure(object)
@@ -70,7 +73,7 @@ export class MemoryObjects {
     this.#tell(events)
   }
 
-  /** As it was stored before there was a schema: nobody looks at it. */
+  /** Stores an object without validation, as if it predated the schema. */
   put(object: KubeObject): void {
     this.#tell([{ type: 'applied', object: this.#store(object) }])
   }
@@ -84,7 +87,7 @@ export class MemoryObjects {
 
   async #writeStatus(write: StatusWrite): Promise<WriteOutcome> {
     await this.#admitWrite()
-    if (this.failsWrite(write)) throw new Fault({ code: 'unavailable' }, 'the API server refuses this write')
+    if (this.failsWrite(write)) throw new Fault({ code: 'unavailable' }, 'the API server rejected this write')
     const { kind, namespace, name } = write.object
     const before =
       this.objects.get(keyOf(kind, namespace, name)) ?? (this.#version === null ? undefined : madeByWriting(write))
@@ -126,7 +129,7 @@ export class MemoryObjects {
     await this.gate
     if (this.faults === 0) return
     this.faults--
-    throw new Fault({ code: 'unavailable' }, 'the API is not there')
+    throw new Fault({ code: 'unavailable' }, 'the API server is unavailable')
   }
 
   #tell(events: readonly ObjectEvent[]): void {
@@ -134,7 +137,10 @@ export class MemoryObjects {
   }
 }
 
-/** What a sink makes where it is missing. */
+/**
+ * Returns the object that a status write creates if it is missing (a ConfigurationState or retention record), or
+ * undefined for other kinds.
+ */
 function madeByWriting({ object: { kind, namespace, name } }: StatusWrite): KubeObject | undefined {
   if (kind !== 'ConfigurationState' && !isNote({ kind, name })) return undefined
   return {

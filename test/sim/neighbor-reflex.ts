@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A reflex in memory: answers on the links of test/sim/wire.ts as src/os does on Linux. */
+/** In-memory ARP/NDP fast path. It replies on simulated links as the native implementation does on Linux. */
 import { type ArpFrame, BROADCAST_MAC, decode as decodeArp, encode as encodeArp } from '../../src/l2/arp.ts'
 import { decode as decodeNdp, encode as encodeNdp, type NdpFrame, solicitedNode } from '../../src/l2/ndp.ts'
 import type { Clock } from '../../src/lib/clock.ts'
@@ -21,7 +21,7 @@ import { SimClock } from './clock.ts'
 import { SimHeartbeat } from './heartbeat.ts'
 
 type Address = { reach: LinkChoice; requests: number; replies: number }
-/** What comes of a frame: an answer, or why there is none; and who claims which address by it. */
+/** Result of processing a frame: the reply or the drop reason, and the address that the sender claims. */
 type Verdict<Drop> = Readonly<{ drop?: Drop; answer?: Uint8Array; claimed?: Readonly<{ ip: string; mac: string }> }>
 
 const ARP_ZERO = { operation: 0, destination: 0, notAnnounced: 0, notOnInterface: 0, malformed: 0, suspended: 0 }
@@ -40,7 +40,7 @@ export class SimReflex implements NeighborReflex {
   #listener: NeighborListener | undefined
   #suspended = false
 
-  /** The clock of the program's timers; without, time stands still. */
+  /** `clock` is the clock of the process's JavaScript timers. By default, time does not advance. */
   constructor(clock: Pick<Clock, 'monotonicMs'> = new SimClock()) {
     this.#heartbeat = new SimHeartbeat(clock)
   }
@@ -94,14 +94,20 @@ export class SimReflex implements NeighborReflex {
     this.#attached.ndp.clear()
   }
 
-  /** The process wakes up after having been stopped. Of a pause that was longer than a heartbeat that one tells. */
+  /**
+   * Simulates the process resuming after a suspension. If the watchdog has already expired, the next heartbeat reports
+   * the suspension instead.
+   */
   wakeAfter(pausedMs: number): void {
     if (this.#heartbeat.overdueMs > 0) return
     this.#suspended = true
     this.#listener?.onSuspended(pausedMs)
   }
 
-  /** A frame arrives from the wire of a link. The kernel filter comes first: what it keeps away is not counted. */
+  /**
+   * Processes a frame received on a link. The kernel's packet filter is applied first, and frames that it rejects are
+   * not counted.
+   */
   receive(index: number, bytes: Uint8Array): void {
     const arp = this.#attached.arp.get(index)
     if (arp && this.#passesArp(bytes)) {
@@ -180,7 +186,7 @@ export class SimReflex implements NeighborReflex {
     return drop ? { drop, claimed } : { answer: ndpAnswer(link, frame), claimed }
   }
 
-  /** Counts a question and its answer, or says why there is none. */
+  /** Counts a request and its reply, or returns the reason why it gets no reply. */
   #count(ip: string, link: Link): 'notAnnounced' | 'notOnInterface' | undefined {
     const address = this.#addresses.get(ip)
     if (!address) return 'notAnnounced'
@@ -196,7 +202,7 @@ export class SimReflex implements NeighborReflex {
   }
 }
 
-/** IPv4 before IPv6, each ascending. */
+/** Returns a key that sorts IPv4 before IPv6, each in ascending order. */
 function orderOf(ip: string): bigint {
   return (parseIp(ip)?.bits ?? 0n) + (ip.includes(':') ? 1n << 128n : 0n)
 }
@@ -205,7 +211,7 @@ function ipv4(number: number): string {
   return formatIp({ family: 'ipv4', bits: BigInt(number) })
 }
 
-/** Clients of a simulated cluster ask the same few questions millions of times. */
+/** Decoded frames and replies are cached, because simulated clients send the same few requests millions of times. */
 const read = new WeakMap<Uint8Array, ReturnType<typeof decodeArp>>()
 const answers = new WeakMap<ArpFrame, Map<string, Uint8Array>>()
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One direction of a simulated TCP connection: bytes keep their order, and what is lost is sent again. */
+/** One direction of a simulated TCP connection, with in-order delivery and retransmission. */
 import type { Clock } from '../../src/lib/clock.ts'
 
 /** The part of a simulated host that a TCP connection uses. `Host` in network-host.ts implements it. */
@@ -15,25 +15,30 @@ export type StreamHost = Readonly<{
 
 export type Segment = Uint8Array | 'fin' | 'reset'
 
-/** The two ends of a channel. */
+/** The sending and receiving hosts of a simulated TCP channel, and the callbacks into both stream ends. */
 export type ChannelEnds = Readonly<{
   from: StreamHost
   to: StreamHost
-  /** Bytes that arrived and that nobody has listened to. */
+  /** Returns the number of bytes that have arrived but have not been read. */
   unheardBytes(): number
-  /** False: nobody is there any more. */
+  /** Delivers a segment to the receiver. Returns false if the receiver is closed. */
   deliver(segment: Segment): boolean
-  /** The other side knows nothing of this connection. */
+  /** Called when the receiver does not know the connection and resets it. */
   onReset(): void
-  /** Nothing got through for as long as the kernel tries. */
+  /** Called when retransmission has timed out. */
   onGivenUp(): void
-  /** Less waits than before. */
+  /** Called when the send queue has shrunk. */
   onRoom(): void
 }>
 
-/** What two kernels and an unread stream hold together before bytes wait at the sender; Linux takes more. */
+/**
+ * Bytes that both kernels and an unread stream buffer in total before data queues at the sender. Linux buffers more.
+ */
 const WINDOW_BYTES = 256 * 1024
-/** The kernel's least retransmission time, its greatest, and when it gives up (tcp_retries2 = 15). */
+/**
+ * Linux's minimum retransmission timeout. The next two constants are its maximum and the time after which it gives up
+ * (tcp_retries2 = 15).
+ */
 const RETRY_MS = 200
 const MOST_RETRY_MS = 120_000
 const GIVE_UP_MS = 924_600
@@ -44,7 +49,7 @@ export class Channel {
   readonly #flying: Segment[] = []
   #waitingBytes = 0
   #flyingBytes = 0
-  /** Of the first in flight: when it was tried first, and how long until it is tried again. */
+  /** Time of the first attempt to send the oldest in-flight segment. */
   #triedSinceMs = 0
   #retryMs = RETRY_MS
   #moving = false
@@ -67,7 +72,7 @@ export class Channel {
     this.pump()
   }
 
-  /** What waits is forgotten; what is in flight arrives before it. */
+  /** Discards queued data and sends a reset, which arrives after the data in flight. */
   reset(): void {
     this.#waiting.length = 0
     this.#waitingBytes = 0
@@ -75,7 +80,7 @@ export class Channel {
     this.#move()
   }
 
-  /** Lets go what there is room for. */
+  /** Sends as much queued data as the window allows. */
   pump(): void {
     while (this.#waiting.length > 0 && this.#flyingBytes + this.#ends.unheardBytes() < WINDOW_BYTES) {
       const segment = this.#waiting.shift()
@@ -106,7 +111,7 @@ export class Channel {
   #retry(): void {
     const { clock } = this.#ends.from
     if (this.#flying[0] === 'reset')
-      this.#giveUp() // the kernel says it once
+      this.#giveUp() // The kernel does not retransmit a reset.
     else if (clock.monotonicMs() - this.#triedSinceMs >= GIVE_UP_MS) {
       this.#giveUp()
       this.#ends.onGivenUp()
@@ -121,7 +126,7 @@ export class Channel {
     this.#flying.length = 0
   }
 
-  /** All that is in flight arrives together, as a kernel hands over what it has. */
+  /** Delivers all in-flight segments together, as a kernel hands over everything that it has buffered. */
   #arrive(): void {
     const { from, to } = this.#ends
     if (from.isCutFrom(to) || (to.isDead && !to.isReplaced)) {
@@ -131,7 +136,8 @@ export class Channel {
     this.#moving = false
     this.#flyingBytes = 0
     for (const segment of this.#flying.splice(0)) {
-      // A copy, so that bytes which their sender changes after writing show up as changed: Linux does not copy at once.
+      // Copy only on arrival, so that tests catch a sender that modifies a buffer after writing it. On Linux the copy
+      // is not immediate either.
       const bytes = typeof segment === 'string' ? segment : new Uint8Array(segment)
       if ((to.isReplaced || !this.#ends.deliver(bytes)) && segment !== 'reset') {
         this.#ends.onReset()

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A host of the simulated network: its ports, and whether the process on it runs. */
+/** A host on the simulated network, with its sockets and the run state of its process. */
 import assert from 'node:assert/strict'
 import type { Clock } from '../../src/lib/clock.ts'
 import { Fault } from '../../src/lib/fault.ts'
@@ -18,27 +18,27 @@ import { connectEnds } from './network-stream.ts'
 
 type HeardDatagram = (bytes: Uint8Array, from: SocketAddress) => void
 
-/** What a host needs of the network around it. */
+/** Services that the simulated network provides to a host. */
 export type Surroundings = Readonly<{
   clock: Clock
   hostAt(address: string): Host | undefined
   delayMs(from: number, to: number): number | null
   isCut(from: number, to: number): boolean
-  /** Whether a firewall drops what the host with this address sends there. */
+  /** Returns whether a firewall drops traffic from the given address to the destination. */
   isClosed(from: string, to: SocketAddress): boolean
-  /** What is on the wire, for who listens there; true: it was taken off. */
+  /** Offers a datagram to the network's packet tap. Returns true if the tap dropped it. */
   overheard(datagram: WireDatagram): boolean
 }>
 
-/** What went from one place to another. */
+/** A datagram in transit on the simulated network. */
 export type WireDatagram = Readonly<{ from: SocketAddress; to: SocketAddress; bytes: Uint8Array }>
 
 export type Traffic = { datagrams: number; bytes: number }
 
-/** As many as Linux keeps of small ones for a process that does not read (net.core.rmem_default). */
+/** Number of small datagrams that Linux queues for a process that is not reading (net.core.rmem_default). */
 const RECEIVE_QUEUE = 256
 const MOST_DATAGRAM_BYTES = 65_507
-/** Of the first repetition of a SYN; each further one waits twice as long. */
+/** Delay before the first SYN retransmission. It doubles with each further one. */
 const SYN_RETRY_MS = 1000
 
 export class Host implements Network {
@@ -51,7 +51,7 @@ export class Host implements Network {
   readonly #datagrams: Ports<HeardDatagram>
   readonly #servers: Ports<(stream: ByteStream) => void>
   #state: 'running' | 'suspended' | 'dead' = 'running'
-  /** UDP ports of threads that run on while it is suspended. */
+  /** UDP ports served by threads that keep running while the process is suspended. */
   #awake: readonly number[] = []
   readonly #waiting: (() => void)[] = []
   #waitingDatagrams = 0
@@ -59,7 +59,7 @@ export class Host implements Network {
   constructor(id: number, addresses: readonly string[], around: Surroundings) {
     for (const address of addresses) {
       const ip = parseIp(address)
-      assert.ok(ip !== undefined && formatIp(ip) === address, `${address} is no IP address in canonical text`)
+      assert.ok(ip !== undefined && formatIp(ip) === address, `${address} is not an IP address in canonical form`)
     }
     this.id = id
     this.addresses = addresses
@@ -115,7 +115,7 @@ export class Host implements Network {
     return this.#state === 'dead'
   }
 
-  /** It was killed, and another has started with its addresses. */
+  /** Whether this host was killed and a new one has started with its addresses. */
   get isReplaced(): boolean {
     return this.isDead && this.addresses.some((address) => this.#around.hostAt(address) !== this)
   }
@@ -145,7 +145,10 @@ export class Host implements Network {
     for (const act of this.#waiting.splice(0)) this.clock.after(0, () => this.run(act))
   }
 
-  /** Does what the process of this host is to do: now, once it goes on, or never. */
+  /**
+   * Runs an action in the host's process: immediately if it is running, on resume if it is suspended, and never if it
+   * is dead.
+   */
   run(act: () => void): void {
     if (this.#state === 'running') act()
     else if (this.#state === 'suspended') this.#waiting.push(act)
@@ -155,7 +158,7 @@ export class Host implements Network {
     return this.#state === 'running' || (this.#state === 'suspended' && this.#awake.includes(port))
   }
 
-  /** A datagram has come, from there as it says. */
+  /** Receives a datagram, without verifying its source address. */
   receiveDatagram({ from, to, bytes }: WireDatagram): void {
     const bound = this.#datagrams.at(to)
     if (bound === undefined || this.isDead) return
@@ -194,7 +197,7 @@ export class Host implements Network {
     return this.addresses.find((address) => isIpv6(address) === isIpv6(to.address))
   }
 
-  /** The three packets of a handshake as one; lost, it is tried again. */
+  /** Simulates the three-way handshake as a single exchange, which is retried if it is lost. */
   #dial(attempt: Attempt, answer: Answer): void {
     if (attempt.over || this.isDead) return
     const target = this.#around.hostAt(attempt.to.address)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What lies between simulated hosts: how long a packet takes, and whether it arrives. Hosts are numbers here. */
+/** Models delay, packet loss and partitions between simulated hosts, which are identified by number. */
 import { randomOf } from '../fuzz/mutations.ts'
 
-/** In place of a host: all of them. */
+/** Wildcard host ID that matches all hosts. */
 export const ANY = 0
 const DEFAULT_DELAY_MS: DelayMs = [0.5, 0.5]
 const HOSTS = 2 ** 20
@@ -19,7 +19,10 @@ export class Paths {
     this.#random = randomOf(seed)
   }
 
-  /** The most special of what was said about a pair holds: the pair, all from one host, all to one host, all. */
+  /**
+   * Sets the packet loss probability. The most specific setting wins: the pair, then the source, then the destination,
+   * then the global one.
+   */
   setLoss(from: number, to: number, probability: number): void {
     this.#loss.set(from * HOSTS + to, probability)
   }
@@ -40,7 +43,7 @@ export class Paths {
     return this.#cuts.some(([a, b]) => (a.has(from) && b.has(to)) || (a.has(to) && b.has(from)))
   }
 
-  /** How long one packet takes; null: it is lost. Within a host nothing is, and it takes no time. */
+  /** Returns the delay of one packet, or null if it is lost. Packets within a host are never lost or delayed. */
   fate(from: number, to: number): number | null {
     if (from === to) return 0
     if (this.isCut(from, to)) return null

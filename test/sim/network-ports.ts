@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The ports of one protocol on a simulated host: who is bound where. */
+/** Tracks the port bindings of one protocol on a simulated host. */
 import { Fault } from '../../src/lib/fault.ts'
 import type { NetworkFault, SocketAddress } from '../../src/lib/sockets.ts'
 
@@ -25,7 +25,7 @@ export class Ports<Heard> {
     this.#addresses = addresses
   }
 
-  /** Throws the Faults of `Network`: `noAddress`, `addressInUse`. */
+  /** Binds a port, or an ephemeral one for port 0. Throws `noAddress` or `addressInUse`, like the real `Network`. */
   bind({ address, port: wanted }: SocketAddress, heard: Heard): Bound<Heard> {
     const place = `${this.#protocol} ${address} port ${wanted}`
     if (!WILDCARDS.has(address) && !this.#addresses.includes(address))
@@ -39,7 +39,7 @@ export class Ports<Heard> {
     return bound
   }
 
-  /** Who hears what is sent there. */
+  /** Returns the binding that receives traffic for the address and port. */
   at({ address, port }: SocketAddress): Bound<Heard> | undefined {
     return this.#byPort.get(port)?.find(({ local }) => overlap(local.address, address))
   }
@@ -59,7 +59,7 @@ export class Ports<Heard> {
   }
 }
 
-/** IPv4 and IPv6 have nothing to do with each other, `::` included. */
+/** Returns whether two bind addresses conflict. IPv4 and IPv6 never do, not even with `::`. */
 function overlap(a: string, b: string): boolean {
   if (a.includes(':') !== b.includes(':')) return false
   return a === b || WILDCARDS.has(a) || WILDCARDS.has(b)

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A simulated TCP connection: two ends, and between them a channel for each direction. */
+/** A simulated TCP connection: two stream ends with one channel in each direction. */
 import { Fault } from '../../src/lib/fault.ts'
 import type { ByteStream, NetworkFault, SocketAddress, StreamListener } from '../../src/lib/sockets.ts'
 import { Channel, type Segment, type StreamHost } from './network-channel.ts'
 
-/** As the real one: from there on `write` says false. */
+/** As in the real stream, `write` returns false once this many bytes are buffered. */
 const GOOD_BYTES = 64 * 1024
 
-/** Connects two hosts that have agreed to it; the first end belongs to the one that dialled. */
+/** Creates an established connection between two hosts. The first stream belongs to the client. */
 export function connectEnds(
   dialler: readonly [StreamHost, SocketAddress],
   acceptor: readonly [StreamHost, SocketAddress],
@@ -115,7 +115,7 @@ export class StreamEnd implements ByteStream {
     }
   }
 
-  /** In peace it is over once we have heard the end, and all of ours is on its way. */
+  /** Closes the stream cleanly once both sides have ended and all outgoing data is in flight. */
   #settle(): void {
     if (!this.#closed && this.#hasEnded && this.#heardEnd && this.bufferedBytes === 0) this.#close(null)
   }

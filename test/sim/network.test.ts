@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the simulated network has beyond the contract of sockets: its faults. */
+/** Tests the fault injection of the simulated network, which goes beyond the socket contract. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ByteStream, Datagrams } from '../../src/lib/sockets.ts'
@@ -46,11 +46,11 @@ async function lossy(seed: number): Promise<number[]> {
     await clock.advance(1)
   }
   await clock.advance(30)
-  assert.equal(a.heard.length, 1000, 'the other direction loses nothing')
+  assert.equal(a.heard.length, 1000, 'the reverse direction must lose nothing')
   return b.heard
 }
 
-test('loss is as likely as asked for, delay makes datagrams overtake, and the seed alone decides', async () => {
+test('SimNetwork drops datagrams at the configured rate and reorders them, deterministically for a seed', async () => {
   const [one, again, other] = [await lossy(7), await lossy(7), await lossy(8)]
   assert.ok(one.length > 640 && one.length < 760, `${one.length} of 1000 arrived`)
   assert.ok(one.some((number, i) => number < (one[i - 1] ?? 0)))
@@ -58,21 +58,21 @@ test('loss is as likely as asked for, delay makes datagrams overtake, and the se
   assert.notDeepEqual(one, other)
 })
 
-test('the most special loss holds: a pair, from one, to one, all', async () => {
+test('SimNetwork applies the most specific loss setting: pair, source, destination, then global', async () => {
   const { clock, network, a, b, c } = await setUp()
   network.setLoss('*', '*', 1)
   network.setLoss('*', A, 0)
   network.setLoss(C, '*', 0)
   network.setLoss(C, A, 1)
-  a.say(B, 1) // all
-  b.say(A, 2) // to A: arrives
-  c.say(B, 3) // from C: arrives
-  c.say(A, 4) // the pair
+  a.say(B, 1) // Lost by the global setting.
+  b.say(A, 2) // Delivered by the setting for destination A.
+  c.say(B, 3) // Delivered by the setting for source C.
+  c.say(A, 4) // Lost by the setting for the pair.
   await clock.advance(5)
   assert.deepEqual([a.heard, b.heard, c.heard], [[2], [3], []])
 })
 
-test('a partition holds in both directions and for what is on its way, until it heals', async () => {
+test('SimNetwork.partition drops traffic in both directions, including packets in flight, until it is healed', async () => {
   const { clock, network, a, b, c } = await setUp()
   network.setDelayMs('*', '*', 10)
   a.say(B, 1)
@@ -89,7 +89,7 @@ test('a partition holds in both directions and for what is on its way, until it 
   assert.deepEqual(b.heard, [5])
 })
 
-test('a killed host is silent; one that starts anew at its address is another', async () => {
+test('SimNetwork.kill stops all traffic of a host and lets a new host reuse its address', async () => {
   const { clock, network, a, b } = await setUp()
   a.say(B, 1)
   network.kill(B)
@@ -103,7 +103,7 @@ test('a killed host is silent; one that starts anew at its address is another', 
   assert.throws(() => network.host(B), /lives/)
 })
 
-test('a stopped process hears 256 of what it missed, in order, once it continues, and says nothing', async () => {
+test('SimNetwork.suspend drops outgoing datagrams and delivers 256 queued ones in order on resume', async () => {
   const { clock, network, a, b } = await setUp()
   network.suspend(B)
   for (let i = 0; i < 1000; i++) a.say(B, i)
@@ -121,7 +121,7 @@ test('a stopped process hears 256 of what it missed, in order, once it continues
   assert.deepEqual(a.heard, [2])
 })
 
-test('figures: what was sent, lost or not, and what was handed over', async () => {
+test('SimNetwork counts sent datagrams, including lost ones, and received datagrams', async () => {
   const { clock, network, a } = await setUp()
   network.setLoss(A, C, 1)
   a.say(B, 1)
@@ -154,7 +154,7 @@ async function connected() {
   return { ...all, log, dial }
 }
 
-test('a connection survives loss by repeating, the handshake included', async () => {
+test('a simulated TCP connection survives packet loss by retransmitting, including the handshake', async () => {
   const { clock, network, log, dial } = await connected()
   network.setLoss('*', '*', 0.5)
   const dialled = dial()
@@ -166,7 +166,7 @@ test('a connection survives loss by repeating, the handshake included', async ()
   assert.equal(text, Array.from({ length: 50 }, (_, i) => `${i},`).join(''))
 })
 
-test('a stopped process accepts with its kernel, and reads when it continues', async () => {
+test('a suspended host accepts TCP connections and reads their data after it resumes', async () => {
   const { clock, network, log, dial } = await connected()
   network.suspend('10.0.1.2')
   const dialled = dial()
@@ -180,7 +180,7 @@ test('a stopped process accepts with its kernel, and reads when it continues', a
   assert.deepEqual(log, ['far hello'])
 })
 
-test('a host that was killed breaks no connection until it is back and knows nothing of it', async () => {
+test('a TCP connection to a killed host stays open until the restarted host resets it', async () => {
   const { clock, network, log, dial } = await connected()
   const dialled = dial()
   await clock.advance(10)
@@ -194,7 +194,7 @@ test('a host that was killed breaks no connection until it is back and knows not
   assert.deepEqual(log, ['near close: the connection with 10.0.1.2 port 179 was broken by the other side'])
 })
 
-test('what is never answered is given up after a quarter of an hour', async () => {
+test('a simulated TCP connection times out after about 15 minutes without acknowledgements', async () => {
   const { clock, network, log, dial } = await connected()
   const dialled = dial()
   await clock.advance(10)
@@ -207,7 +207,7 @@ test('what is never answered is given up after a quarter of an hour', async () =
   assert.deepEqual(log, ['near close: the connection with 10.0.1.2 port 179 is lost: no answer'])
 })
 
-test('timers of a stopped process fire when it continues, cancelled ones and those of a killed one never', async () => {
+test('SuspendableClock fires overdue timers on resume, but not cancelled ones or those of a killed process', async () => {
   const clock = new SimClock()
   const own = new PausingClock(clock)
   const fired: string[] = []
@@ -229,7 +229,7 @@ test('timers of a stopped process fire when it continues, cancelled ones and tho
   assert.equal(fired.length, 2)
 })
 
-test('a thousand hosts and ten thousand datagrams a second', async () => {
+test('SimNetwork handles 1,000 hosts and 10,000 datagrams per second', async () => {
   const clock = new SimClock()
   const network = new SimNetwork(clock)
   const stations: Station[] = []
@@ -248,6 +248,6 @@ test('a thousand hosts and ten thousand datagrams a second', async () => {
   await clock.advance(1000)
   const heard = stations.reduce((sum, one) => sum + one.heard.length, 0)
   assert.ok(heard > 9900, `${heard}`)
-  // A tenth of that where nothing else runs; a search through all hosts or timers for each takes minutes.
+  // An idle machine needs a tenth of this limit. A linear scan of hosts or timers per datagram would take minutes.
   assert.ok(performance.now() - startMs < 5000)
 })

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A network in memory, on a clock that jumps, for many hosts: datagrams that get lost, are late and overtake each other,
- * TCP that repeats what is lost, partitions, hosts that crash and processes that are stopped. The same seed and the same
- * calls give the same run.
+ * In-memory network for many hosts, driven by a fake clock. It simulates datagram loss, delay and reordering, TCP
+ * retransmission, partitions, host crashes and suspended processes. It is deterministic for a given seed and sequence
+ * of calls.
  */
 import assert from 'node:assert/strict'
 import type { Clock } from '../../src/lib/clock.ts'
@@ -16,7 +16,7 @@ export class SimNetwork {
   readonly #closed = new Set<string>()
   readonly #hosts = new Map<string, Host>()
   readonly #ids = new Map<string, number>()
-  /** Somebody listens on the wire: hears every datagram that is sent, but for those that get lost, and takes it off or not. */
+  /** Packet tap that sees every datagram that is not lost. Returning true drops the datagram. */
   onDatagram: (datagram: WireDatagram) => boolean = () => false
 
   constructor(clock: Clock, { seed = 1 }: Readonly<{ seed?: number }> = {}) {
@@ -25,13 +25,13 @@ export class SimNetwork {
   }
 
   /**
-   * Adds a host with these addresses; each is in canonical text. After `kill` the same addresses can be given again: a
-   * host that starts anew, with what was said about its paths.
+   * Adds a host with the given addresses, which must be in canonical form. Reusing the addresses of a killed host
+   * simulates a reboot and keeps its loss, delay and partition settings.
    */
   host(address: string | readonly string[]): Network {
     const addresses = typeof address === 'string' ? [address] : address
     for (const one of addresses) {
-      assert.ok(this.#hosts.get(one)?.isDead ?? true, `${one} is the address of a host that lives`)
+      assert.ok(this.#hosts.get(one)?.isDead ?? true, `${one} is the address of a host that is still alive`)
     }
     const id = addresses.map((one) => this.#ids.get(one)).find((known) => known !== undefined) ?? this.#ids.size + 1
     const host = new Host(id, addresses, {
@@ -49,18 +49,18 @@ export class SimNetwork {
     return host
   }
 
-  /** Each packet from one host to the other (`*`: from all, to all) is lost with this probability. One direction. */
+  /** Sets the probability of packet loss in one direction between two hosts. `*` matches all hosts. */
   setLoss(from: string, to: string, probability: number): void {
     this.#paths.setLoss(this.#idOf(from), this.#idOf(to), probability)
   }
 
-  /** How long packets take, in one direction; of a range each packet takes its own, so that they overtake each other. */
+  /** Sets the packet delay in one direction. With a range, each packet gets a random delay, which reorders packets. */
   setDelayMs(from: string, to: string, delayMs: number | DelayMs): void {
     const range: DelayMs = typeof delayMs === 'number' ? [delayMs, delayMs] : delayMs
     this.#paths.setDelay(this.#idOf(from), this.#idOf(to), range)
   }
 
-  /** Nothing passes between these and those any more, in either direction, what is on its way included. */
+  /** Drops all traffic between two groups of hosts in both directions, including packets in flight. */
   partition(these: readonly string[], those: readonly string[]): void {
     this.#paths.cut(
       these.map((address) => this.#idOf(address)),
@@ -68,42 +68,45 @@ export class SimNetwork {
     )
   }
 
-  /** A firewall drops datagrams and new connections to this port between two hosts, in both directions. */
+  /** Drops datagrams and new connections to a port between two hosts, in both directions, as a firewall would. */
   closePort(one: string, other: string, port: number): void {
     this.#closed.add(`${one} ${other} ${port}`).add(`${other} ${one} ${port}`)
   }
 
-  /** Somebody sends a datagram in the name of another one. */
+  /** Delivers a datagram with a spoofed source address. */
   forge(datagram: WireDatagram): void {
     this.#hosts.get(datagram.to.address)?.receiveDatagram(datagram)
   }
 
-  /** Ends all partitions and opens all ports; loss and delay stay. */
+  /** Removes all partitions and port blocks. Loss and delay settings are kept. */
   heal(): void {
     this.#paths.heal()
     this.#closed.clear()
   }
 
-  /** The host loses its power: it says and hears nothing any more, and nobody is told. Its timers are the test's matter. */
+  /**
+   * Simulates a power failure: the host stops sending and receiving without notifying its peers. The test must stop its
+   * timers.
+   */
   kill(address: string): void {
     this.#at(address).kill()
   }
 
   /**
-   * SIGSTOP: nothing is handed to the process; 256 datagrams wait, further ones are lost; its kernel goes on to accept
-   * connections and to take their bytes. What the process sends is lost: stopping its timers is the test's matter. Its
-   * threads at UDP ports that are `awake` run on.
+   * Simulates SIGSTOP. The process receives nothing: up to 256 datagrams are queued and the rest are lost, while the
+   * kernel still accepts connections and their data. Anything that the process sends is lost, and the test must stop
+   * its timers. Threads that serve the UDP ports in `activePorts` keep running.
    */
   suspend(address: string, awake: readonly number[] = []): void {
     this.#at(address).suspend(awake)
   }
 
-  /** SIGCONT: what waited is handed over, in order. */
+  /** Simulates SIGCONT: delivers everything that was queued, in order. */
   resume(address: string): void {
     this.#at(address).resume()
   }
 
-  /** Datagrams, and bytes of payload in them: sent, those that got lost included, and handed over. */
+  /** Returns a host's datagram and payload byte counts: sent (including lost ones) and received. */
   statistics(address: string): Readonly<Traffic & { received: Readonly<Traffic> }> {
     const { sent, received } = this.#at(address)
     return { ...sent, received: { ...received } }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The kernel's reading of the BPF instructions that our filters use (Documentation/networking/filter.rst). */
+/**
+ * Interprets the classic BPF instructions that the project's packet filters use (Linux
+ * Documentation/networking/filter.rst).
+ */
 import assert from 'node:assert/strict'
 import {
   AND,
@@ -15,7 +18,7 @@ import {
   XOR_INDEX,
 } from '../../src/os/neighbor-filter.ts'
 
-/** Whether a frame passes. */
+/** Runs a BPF program on a frame and returns whether the frame is accepted. */
 export function passes(program: readonly Instruction[], frame: Uint8Array): boolean {
   const view = new DataView(frame.buffer, frame.byteOffset, frame.byteLength)
   let accumulator = 0
@@ -60,7 +63,7 @@ export function passes(program: readonly Instruction[], frame: Uint8Array): bool
   }
 }
 
-/** Undefined past the end of the frame. */
+/** Loads a byte, half-word or word from the frame. Returns undefined past its end. */
 function load(view: DataView, code: number, at: number): number | undefined {
   const bytes = code === LOAD_BYTE ? 1 : code === LOAD_HALF ? 2 : 4
   if (at + bytes > view.byteLength) return undefined

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * TCP for BGP on the simulated network: who may dial whom, passwords and our end's address. What it does not know: hop
- * limits and routes; nobody comes by a device, although it can be listened on.
+ * BGP TCP sockets on the simulated network, with peer allowlists, TCP MD5 passwords and source addresses. TTL limits
+ * and routing are not simulated. A device can be listened on, but no connection arrives through one.
  */
 import { Fault } from '../../src/lib/fault.ts'
 import type {
@@ -16,7 +16,7 @@ import type { ByteStream, Network, SocketAddress, StreamServer } from '../../src
 import type { SimClock } from './clock.ts'
 import type { SimNetwork } from './network.ts'
 
-/** A network whose hosts open sockets to their peers. */
+/** Simulated network whose hosts open BGP sockets to each other. */
 export class PeerNetwork {
   readonly #clock: SimClock
   readonly #network: SimNetwork
@@ -27,33 +27,33 @@ export class PeerNetwork {
     this.#network = network
   }
 
-  /** A host with these addresses. One that was killed is replaced. */
+  /** Adds a host with the given addresses, replacing a killed one. */
   host(addresses: readonly string[]): SimPeerSockets {
     const host = new SimPeerSockets(this.#network.host(addresses), addresses, this)
     for (const address of addresses) this.#hosts.set(address, host)
     return host
   }
 
-  /** Whether both ends have the same password; who listens with another one does not answer. */
+  /** Returns whether both ends use the same TCP MD5 password. A listener with a different one does not respond. */
   agree(dial: PeerDial, from: string): boolean {
     const access = this.#hosts.get(bare(dial.to.address))?.accessFor(from)
     return access === undefined || access.md5 === dial.md5
   }
 
-  /** Resolves after so much simulated time. */
+  /** Resolves after `ms` of simulated time. */
   after(ms: number): Promise<void> {
     return new Promise((resolve) => this.#clock.after(ms, () => resolve()))
   }
 }
 
 export class SimPeerSockets implements PeerSockets {
-  /** Every dial, in order. */
+  /** All outgoing connection attempts, in order. */
   readonly dials: PeerDial[] = []
-  /** Devices that cannot be listened on; '' is none in particular. */
+  /** Devices on which listening fails. The empty string is the listener that is not bound to a device. */
   readonly missing = new Set<string>()
-  /** How often it was said anew who may dial. */
+  /** Number of times the peer allowlist was updated. */
   listsSaid = 0
-  /** Who may dial by each device. */
+  /** Peer allowlist of each device. */
   readonly #access = new Map<string, ReadonlyMap<string, PeerAccess>>()
   readonly #network: Network
   readonly #addresses: readonly string[]
@@ -65,17 +65,17 @@ export class SimPeerSockets implements PeerSockets {
     this.#around = around
   }
 
-  /** Those that are listened on; '' is none in particular. */
+  /** Devices that have a listener. The empty string is the listener that is not bound to a device. */
   get devices(): string[] {
     return [...this.#access.keys()]
   }
 
-  /** Who may dial. */
+  /** Peers that may connect to the listener that is not bound to a device. */
   get peers(): ReadonlyMap<string, PeerAccess> {
     return this.#access.get('') ?? new Map()
   }
 
-  /** Who may dial by this device. */
+  /** Returns the peers that may connect through a device. */
   peersOf(device = ''): Iterable<string> {
     return this.#access.get(device)?.keys() ?? []
   }

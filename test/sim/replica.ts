@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A controller among others on one API in memory, whose news and writes may be late, and which may die at any moment. */
+/**
+ * One of several controller replicas on an in-memory API server. Its watch events and writes can be delayed, and it can
+ * be killed at any time.
+ */
 import { systemClock } from '../../src/lib/clock.ts'
 import { Fault } from '../../src/lib/fault.ts'
 import { createLog } from '../../src/lib/log.ts'
@@ -10,17 +13,17 @@ import type { ControllerOptions } from '../../src/programs/controller/options.ts
 import type { MemoryObjects } from './memory-objects.ts'
 
 export type ReplicaOptions = Readonly<{
-  /** How a controller is made: nothing imports programs but tests, which hand this in. */
+  /** Creates the controller. It is injected because only tests may import the controller's entry point. */
   create(options: ControllerOptions): Controller
-  /** How many turns of the event loop the next batch of news, or the next request, takes. */
+  /** Returns the number of event loop iterations by which to delay the next event batch or request. */
   delay(): number
 }>
 
 export class Replica {
   readonly controller: Controller
-  /** While it is not resolved, requests that were sent are on their way and do not arrive. */
+  /** Requests that were sent stay in flight until this promise resolves. */
   onTheWay: Promise<void> = Promise.resolve()
-  /** What the sink asks right before it sends. */
+  /** Whether the replica may write. It is checked immediately before each request is sent. */
   mayWrite = false
   #dead = false
   #late: (readonly ObjectEvent[])[] = []
@@ -52,7 +55,7 @@ export class Replica {
     this.controller.follow()
   }
 
-  /** kill -9: what is on its way may still arrive, nothing else comes out of it. */
+  /** Simulates SIGKILL. Requests in flight may still arrive, but no new ones are sent. */
   kill(): void {
     this.#dead = true
     this.mayWrite = false
@@ -66,14 +69,14 @@ export class Replica {
         this.#listener = listener
         return client.start({ ...listener, onEvents: (events) => this.#deliver(events) })
       },
-      // A list is as new as the moment it was asked for.
+      // A relist returns the state as of the time of the request.
       refresh: async () => this.#flush(),
     }
   }
 
   #sink(client: ObjectSink): ObjectSink {
     const send = async <T>(request: () => Promise<T>): Promise<T> => {
-      if (!this.mayWrite) throw new Fault({ code: 'notLeading' }, 'not leading any more')
+      if (!this.mayWrite) throw new Fault({ code: 'notLeading' }, 'no longer the leader')
       await this.#turns()
       await this.onTheWay
       const answer = await request()
@@ -92,7 +95,7 @@ export class Replica {
 
   #deliver(events: readonly ObjectEvent[]): void {
     this.#late.push(events)
-    supervise('late news', this.#deliverNext())
+    supervise('delayed watch events', this.#deliverNext())
   }
 
   async #deliverNext(): Promise<void> {

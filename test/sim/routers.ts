@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Routers on links in memory: tests say who is heard. */
+/** In-memory IPv6 router discovery. Tests set which routers are present on each link. */
 import type { Routers } from '../../src/lib/routers.ts'
 
 export class SimRouters implements Routers {
-  /** Interfaces that are watched. */
+  /** Interfaces that are being watched. */
   watched: readonly string[] = []
   readonly #heard = new Map<string, readonly string[]>()
   readonly #listeners: (() => void)[] = []
@@ -25,7 +25,7 @@ export class SimRouters implements Routers {
     this.#listeners.splice(0)
   }
 
-  /** Who says from now on that it is a router. */
+  /** Sets the addresses of the routers that send advertisements on a link. */
   hear(link: string, ...addresses: readonly string[]): void {
     this.#heard.set(link, addresses)
     for (const listener of this.#listeners) listener()

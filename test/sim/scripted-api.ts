@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** An API server that answers as a test says, for what the sending side does with answers. */
+/** Fake Kubernetes API client with scripted responses, for testing how callers handle them. */
 import { type KubeApi, KubeFault, type KubeFaultCode, type KubeRequest } from '../../src/kube/api.ts'
 
 const STATUS: Readonly<Partial<Record<KubeFaultCode, number>>> = {
@@ -14,7 +14,7 @@ const STATUS: Readonly<Partial<Record<KubeFaultCode, number>>> = {
 
 export class ScriptedApi implements KubeApi {
   readonly requests: KubeRequest[] = []
-  /** What the next requests are answered with, in order; after the last one, `{}`. */
+  /** Responses to the next requests, in order. Once they run out, the response is `{}`. */
   readonly answers: (KubeFault | object)[] = []
 
   request(request: KubeRequest): Promise<unknown> {
@@ -28,7 +28,7 @@ export class ScriptedApi implements KubeApi {
   close(): void {}
 }
 
-/** A refusal as client.ts makes it. */
+/** Creates an API error like those that the real client throws. */
 export function refused(code: KubeFaultCode, retryAfterMs: number | null = null): KubeFault {
   return new KubeFault({ code, status: STATUS[code] ?? 0, retryAfterMs }, code)
 }

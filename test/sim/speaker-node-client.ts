@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A client beside simulated speakers: what it asks, and the record of who would have answered it. */
+/** Simulated L2 client. It builds ARP requests and records which speakers would reply to them over time. */
 import { BROADCAST_MAC, encode } from '../../src/l2/arp.ts'
 import { parseIp } from '../../src/lib/ip.ts'
 import type { SimClock } from './clock.ts'
@@ -7,7 +7,7 @@ import type { SimClock } from './clock.ts'
 const MAC = '02:00:00:00:ff:fe'
 const requests = new Map<string, Uint8Array>()
 
-/** An ARP request for an address. */
+/** Returns a broadcast ARP request for an address. */
 export function requestFor(ip: string): Uint8Array {
   const known = requests.get(ip)
   if (known) return known
@@ -22,7 +22,7 @@ export function requestFor(ip: string): Uint8Array {
 export type Answering = (ip: string) => readonly string[]
 export type Sight = Readonly<{ atMs: number; names: readonly string[] }>
 
-/** Who answered for some addresses, looked at every few milliseconds; each figure is right to within that. */
+/** Samples which nodes reply to ARP for a set of addresses. Its measurements are accurate to the sampling interval. */
 export class ClientRecord {
   readonly #clock: SimClock
   readonly #everyMs: number
@@ -43,22 +43,22 @@ export class ClientRecord {
     return this
   }
 
-  /** The longest time during which nobody answered for one of the addresses. */
+  /** Longest time for which no node replied for one of the addresses. */
   get nobodyMs(): number {
     return this.#longest(({ names }) => names.length === 0)
   }
 
-  /** The longest time during which more than one did. */
+  /** Longest time for which more than one node replied for one of the addresses. */
   get severalMs(): number {
     return this.#longest(({ names }) => names.length > 1)
   }
 
-  /** How often another one, or nobody, or one more answered for an address. */
+  /** Number of times that the set of responders of an address changed, summed over all addresses. */
   get changes(): number {
     return [...this.#seen.values()].reduce((sum, sights) => sum + sights.length - 1, 0)
   }
 
-  /** All that was seen of an address, for messages. */
+  /** Returns the recorded responder changes of an address, for failure messages. */
   of(ip: string): readonly Sight[] {
     return this.#seen.get(ip) ?? []
   }

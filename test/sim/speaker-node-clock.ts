@@ -4,8 +4,8 @@ import type { Clock, Timer } from '../../src/lib/clock.ts'
 type Waiting = { readonly dueMs: number; readonly fire: () => void; timer: Timer }
 
 /**
- * The clock of a machine that can sleep, as Node reads it (CLOCK_MONOTONIC): while the machine sleeps it stands still, and
- * timers have as long to go afterwards as they had before.
+ * CLOCK_MONOTONIC of a machine that can be suspended, as Node sees it. The clock does not advance during system sleep,
+ * so timers keep their remaining time.
  */
 export class SleepingClock implements Clock {
   readonly #clock: Clock

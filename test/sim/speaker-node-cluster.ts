@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Nodes of a simulated cluster with their speakers: they start, crash, hang, leave and are cut off while the clock jumps. */
+/**
+ * Simulated cluster of nodes running real speakers on a fake clock. Speakers can start, crash, hang, shut down and be
+ * partitioned.
+ */
 import assert from 'node:assert/strict'
 import { LAN } from '../../src/gossip/config.ts'
 import type { Link } from '../../src/lib/net.ts'
@@ -16,22 +19,22 @@ export const RING_PORT = 7946
 const WATCH = { intervalMs: 100, detectMult: 4, port: 7947 }
 
 export type ClusterOptions = Readonly<{
-  /** Nodes that there are, with a speaker or without. */
+  /** Number of Node objects, whether or not they run a speaker. */
   nodes: number
   seed?: number
-  /** Addresses, of one Service each. */
+  /** Number of Services, each with one address. */
   services?: number
-  /** Of the Service with that number. */
+  /** Returns the annotations of the Service with the given index. */
   annotationsOf?(service: number): Readonly<Record<string, string>>
-  /** Of the Service with that number. */
+  /** Returns the namespace of the Service with the given index. */
   namespaceOf?(service: number): string
-  /** Of the advertisement. */
+  /** Value of `spec.interfaces` in the L2Advertisement. */
   interfaces?: readonly string[]
 }>
 
 /**
- * `name`: another one than the number's, for a Node of that name at the number's address. `healthy`: ports at which health
- * checks are answered from the start.
+ * Settings of one simulated speaker. `name` overrides the node name but keeps the address. `healthyPorts` are the ports
+ * whose health checks pass from the start.
  */
 export type NodeSettings = Readonly<{
   key?: Uint8Array | null
@@ -44,22 +47,22 @@ export type NodeSettings = Readonly<{
   heartbeatIntervalMs?: number
 }>
 
-/** The name of a link, or what differs from a working one that has the node's address. */
+/** A network interface, given by name or as overrides of a working interface that has the node's address. */
 export type LinkSketch = string | (Partial<Link> & Pick<Link, 'name'>)
 
-/** Anything that answers on the clients' network. */
+/** A host that can reply to ARP requests on the clients' network. */
 export type Station = Readonly<{ name: string; answers(ip: string): boolean }>
 
 export class SpeakerCluster {
   readonly clock = new SimClock()
   readonly network: SimNetwork
   readonly api = new MemoryObjects()
-  /** Addresses of Services. */
+  /** Addresses of the Services. */
   readonly ips: string[]
   readonly nodes: SpeakerNode[] = []
-  /** Besides those of the nodes. */
+  /** ARP responders other than the nodes. */
   readonly strangers: Station[] = []
-  /** The replies of a router to a speaker's probe. */
+  /** Returns a router's proxy ARP replies to a speaker's probe. */
   proxyArp: (frame: Uint8Array) => readonly Uint8Array[] = () => []
   readonly random: () => number
 
@@ -77,29 +80,29 @@ export class SpeakerCluster {
     }
   }
 
-  /** All nodes have a speaker that has begun, and the ring is at rest. */
+  /** Creates a cluster, starts a speaker on every node, and waits until membership has converged. */
   static async of(options: ClusterOptions, settings: NodeSettings = {}): Promise<SpeakerCluster> {
     const cluster = new SpeakerCluster(options)
     await cluster.start(Array.from({ length: options.nodes }, () => settings))
     await cluster.advance(3_000)
-    assert.deepEqual(cluster.notOwnedOnce(), [], 'each address has its owner')
+    assert.deepEqual(cluster.notOwnedOnce(), [], 'each address must have exactly one owner')
     return cluster
   }
 
-  /** Speakers of the first nodes, all at the same moment; resolves when each says that it announces. */
+  /** Starts speakers on the first nodes at the same simulated time, and resolves once all are announcing. */
   async start(settings: readonly NodeSettings[]): Promise<void> {
     const starts: Promise<void>[] = []
     for (const [number, each] of settings.entries()) await this.add(number, each)
     for (const { speaker } of this.nodes) {
       starts.push(speaker.start())
-      // Reading objects takes real time, more or less of it: each has read them before the next one begins.
+      // Loading objects takes a varying amount of real time, so let each speaker finish before the next one starts.
       await new Promise(setImmediate)
       await speaker.settled()
     }
     await this.awaited(Promise.all(starts))
   }
 
-  /** A speaker on a node, not begun yet. After `crash` and `terminate` the next one. */
+  /** Creates a speaker on a node without starting it. After `crash` or `terminate`, it replaces the previous one. */
   async add(
     number: number,
     {
@@ -134,7 +137,7 @@ export class SpeakerCluster {
     return node
   }
 
-  /** Further ones; answers their addresses. */
+  /** Adds Services and returns their addresses. */
   addServices(count: number): string[] {
     const added = Array.from({ length: count }, (_, at) => `10.20.100.${at}`)
     for (const each of added.flatMap((ip) => serviceObjects(ip, {}))) this.api.put(each)
@@ -142,27 +145,27 @@ export class SpeakerCluster {
     return added
   }
 
-  /** Sets the annotation metallb.io/drain of a node, or removes it. */
+  /** Sets or removes the metallb.io/drain annotation of a node. */
   drain(number: number, isDrained = true): void {
     const { metadata, ...node } = nodeObject(number)
     this.api.put({ ...node, metadata: { ...metadata, annotations: isDrained ? { 'metallb.io/drain': '' } : {} } })
   }
 
-  /** Sets the annotation metallb.io/settle of a node to a new value. */
+  /** Requests an immediate failback by setting the node's annotation to a new value. */
   settle(number: number): void {
     const { metadata, ...node } = nodeObject(number)
     const annotations = { 'metallb.io/settle': String(this.clock.monotonicMs()) }
     this.api.put({ ...node, metadata: { ...metadata, annotations } })
   }
 
-  /** Kubernetes has lost the node, and somebody has tainted it out-of-service. */
+  /** Marks a node as NotReady and adds the out-of-service taint. */
   putOutOfService(number: number): void {
     const node = nodeObject(number)
     const status = { ...Object(node.status), conditions: [{ type: 'Ready', status: 'Unknown' }] }
     this.api.put({ ...node, spec: { taints: [{ key: 'node.kubernetes.io/out-of-service' }] }, status })
   }
 
-  /** These links are there from now on, and no others. */
+  /** Replaces all network interfaces of a node. */
   plug(node: SpeakerNode, links: readonly LinkSketch[]): void {
     node.links.replace(links.map((link, at) => linkOf(this.nodes.indexOf(node), link, at)))
   }
@@ -173,18 +176,18 @@ export class SpeakerCluster {
     return node
   }
 
-  /** Names of those that would answer a client now. */
+  /** Returns the names of the hosts that currently reply to ARP for an address. */
   answering(ip: string): string[] {
     const stations: readonly Station[] = [...this.nodes, ...this.strangers]
     return stations.flatMap((station) => (station.answers(ip) ? [station.name] : []))
   }
 
-  /** The one that answers. */
+  /** Returns the only node that replies to ARP for an address. Fails the test unless there is exactly one. */
   ownerOf(ip: string): SpeakerNode {
     const [name, ...others] = this.answering(ip)
     assert.deepEqual(others, [])
     const node = this.nodes.find((each) => each.name === name)
-    assert.ok(node, `nobody answers for ${ip}`)
+    assert.ok(node, `no node replies to ARP for ${ip}`)
     return node
   }
 
@@ -192,7 +195,7 @@ export class SpeakerCluster {
     return this.ips.filter((ip) => node.answers(ip))
   }
 
-  /** Addresses for which not exactly one answers, with those that do. */
+  /** Returns the addresses that do not have exactly one responder, each with its responders. */
   notOwnedOnce(): [string, string[]][] {
     return this.ips.flatMap((ip): [string, string[]][] => {
       const names = this.answering(ip)
@@ -204,7 +207,9 @@ export class SpeakerCluster {
     return this.notOwnedOnce().length === 0
   }
 
-  /** Looks every 2 ms until each address has its owner; false: that takes longer. */
+  /**
+   * Checks every 2 ms until each address has exactly one responder. Returns false if that takes longer than `limitMs`.
+   */
   async ownedOnceWithin(limitMs: number): Promise<boolean> {
     const untilMs = this.clock.monotonicMs() + limitMs
     while (!this.isOwnedOnce()) {
@@ -218,13 +223,13 @@ export class SpeakerCluster {
     return new ClientRecord({ clock: this.clock, answering: (ip) => this.answering(ip), ips, everyMs })
   }
 
-  /** Power off. */
+  /** Simulates a power failure of a node. */
   crash(node: SpeakerNode): void {
     node.halt()
     this.network.kill(node.address)
   }
 
-  /** A new process in place of one that has ended. */
+  /** Starts a new speaker process on a node whose speaker has exited. */
   async restart(number: number, settings: NodeSettings = {}): Promise<SpeakerNode> {
     if (settings.name !== undefined) this.api.put(nodeObject(number, settings.name))
     const node = await this.add(number, settings)
@@ -232,42 +237,42 @@ export class SpeakerCluster {
     return node
   }
 
-  /** How often the nodes have said so. */
+  /** Returns how many log lines with the given event all nodes have written. */
   said(event: string): number {
     return this.nodes.reduce((sum, { log }) => sum + log.filter((line) => line.event === event).length, 0)
   }
 
-  /** SIGTERM, until the process has ended. */
+  /** Shuts a speaker down gracefully, as on SIGTERM, and waits until it has exited. */
   async terminate(node: SpeakerNode): Promise<void> {
     await this.awaited(node.speaker.stop())
     this.crash(node)
   }
 
-  /** The main thread alone stands still: those that answer and watch run on. */
+  /** Blocks only the speaker's main thread. The ARP and BFD fast path threads keep running. */
   hang(node: SpeakerNode): void {
     this.network.suspend(node.address, [WATCH.port])
     node.hang()
   }
 
-  /** SIGSTOP. */
+  /** Suspends a speaker process, as with SIGSTOP. */
   stop(node: SpeakerNode): void {
     this.network.suspend(node.address)
     node.stop(this.clock.monotonicMs())
   }
 
-  /** The machine sleeps. */
+  /** Puts a node into system sleep. */
   sleep(node: SpeakerNode): void {
     this.network.suspend(node.address)
     node.sleep(this.clock.monotonicMs())
   }
 
-  /** SIGCONT, or the machine wakes up. */
+  /** Resumes a node after `hang`, `stop` or `sleep`. */
   goOn(node: SpeakerNode): void {
     this.network.resume(node.address)
     node.goOn(this.clock.monotonicMs())
   }
 
-  /** Nothing passes between these and all others, on the network of the nodes. */
+  /** Partitions the given nodes from all others on the node network. */
   cutOff(...these: readonly SpeakerNode[]): void {
     const others = this.nodes.filter((node) => !these.includes(node))
     this.network.partition(addresses(these), addresses(others))
@@ -277,22 +282,25 @@ export class SpeakerCluster {
     await this.until(() => false, byMs)
   }
 
-  /** Lets time pass until something holds, looking after every timer; false: it does not within the limit. */
+  /**
+   * Advances time until the condition holds, checking after every timer. Returns false if it does not hold within
+   * `limitMs`.
+   */
   async until(condition: () => boolean, limitMs: number): Promise<boolean> {
     const untilMs = this.clock.monotonicMs() + limitMs
-    await new Promise(setImmediate) // what the test has just done has its consequences first
+    await new Promise(setImmediate) // First let the test's preceding actions take effect.
     while (!condition()) if (!(await this.clock.step(untilMs - this.clock.monotonicMs()))) return condition()
     return true
   }
 
-  /** What a promise gives; time passes while it is waited for. */
+  /** Advances simulated time until the promise settles, and returns its value. */
   async awaited<Value>(promise: Promise<Value>, limitMs = 120_000): Promise<Value> {
     let isOver = false
     const settled = promise.finally(() => {
       isOver = true
     })
-    await new Promise(setImmediate) // where no timer is needed no time passes
-    assert.ok(await this.until(() => isOver, limitMs), 'it never ends')
+    await new Promise(setImmediate) // No time passes if the promise needs no timer.
+    assert.ok(await this.until(() => isOver, limitMs), 'the promise did not settle within the time limit')
     return await settled
   }
 }
@@ -309,7 +317,7 @@ function addresses(nodes: readonly SpeakerNode[]): string[] {
   return nodes.map(({ address }) => address)
 }
 
-/** The link with the number `at` of a node. */
+/** Builds the network interface with index `at` of a simulated node. */
 export function linkOf(node: number, sketch: LinkSketch, at: number): Link {
   const [high, low] = [node + 1, at + 1].map((number) => number.toString(16).padStart(2, '0'))
   const mac = `02:00:00:00:${high}:${low}`
@@ -338,7 +346,9 @@ function configuration(interfaces: readonly string[]): KubeObject[] {
   ]
 }
 
-/** A Service that has an address, and its endpoint on a node; `isLocal`: no other one may announce it. */
+/**
+ * Builds a Service with an assigned address and one endpoint on a node. `isLocal` sets externalTrafficPolicy to Local.
+ */
 export function serviceObjects(
   ip: string,
   annotations: Readonly<Record<string, string>> = {},
@@ -357,7 +367,7 @@ export function serviceObjects(
   ]
 }
 
-/** mulberry32: the same numbers for the same seed. */
+/** Returns a deterministic random number generator (mulberry32) for a seed. */
 export function randomFrom(seed: number): () => number {
   let state = seed >>> 0
   return () => {

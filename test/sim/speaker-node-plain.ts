@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A member of the ring as MetalLB's speaker is one: named by its node, without metadata and without a watch; it answers
- * for an address where it comes first among the members by SHA-256 of "<node>#<address>".
+ * Emulates an upstream MetalLB speaker in the memberlist: named after its node, with no metadata and no BFD. It
+ * announces an address if it ranks first among the members by the SHA-256 of "<node>#<address>".
  */
 import { createHash } from 'node:crypto'
 import { LAN } from '../../src/gossip/config.ts'
@@ -24,7 +24,10 @@ export class PlainMember {
     this.#process = process
   }
 
-  /** On a node that has no speaker of ours; it has joined those that have. `meta`: what another version of ours tells. */
+  /**
+   * Starts the member on a node without a speaker and joins it to the running speakers. `meta` emulates the metadata of
+   * another metallb-ts version.
+   */
   static async join(
     cluster: SpeakerCluster,
     number: number,
@@ -55,7 +58,7 @@ export class PlainMember {
     return this.#isAlive && this.winnerOf(ip) === this.name
   }
 
-  /** Who answers, as it sees it. */
+  /** Returns the owner of an address according to this member's view of the membership. */
   winnerOf(ip: string): string | undefined {
     const names = this.gossip.members().flatMap(({ name, state }) => (isThere(state) ? [name] : []))
     return ranking(names, ip)[0]
@@ -67,7 +70,7 @@ export class PlainMember {
   }
 }
 
-/** Who answers for an address, and who would follow. */
+/** Returns the node names in MetalLB's election order for an address: the owner first, then its successors. */
 export function ranking(names: readonly string[], ip: string): string[] {
   const digest = (name: string): Buffer => createHash('sha256').update(`${name}#${ip}`).digest()
   return names.toSorted((a, b) => Buffer.compare(digest(a), digest(b)))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * One node of a simulated cluster: the speaker as it runs, with its ring, its watch of the others, its health gates and
- * its responder, on clocks and a network that jump. Whether it answers for an address is asked as a client asks: by ARP.
+ * One node of a simulated cluster: a real speaker with its memberlist, BFD mesh, health checks and responder, on a fake
+ * clock and network. Address ownership is observed as a client would, through ARP.
  */
 import { Responder } from '../../src/l2/responder.ts'
 import { createLog } from '../../src/lib/log.ts'
@@ -32,14 +32,14 @@ export type SpeakerNodeOptions = Readonly<{
   name: string
   config: RingConfig
   calm?: Pick<MembershipOptions, 'failback' | 'prefersReady'> | undefined
-  /** --l2-probes; on by default. */
+  /** Value of `--l2-probes`. Defaults to true. */
   probes?: boolean | undefined
   links: readonly Link[]
   api: MemoryObjects
   clock: SimClock
   network: Network
   random: () => number
-  /** What others on the clients' network answer to a frame. */
+  /** Sends a frame to the other hosts on the clients' network and returns their replies. */
   ask(frame: Uint8Array): readonly Uint8Array[]
 }>
 
@@ -52,17 +52,17 @@ export class SpeakerNode {
   readonly membership: OpenMembership
   readonly links: SimLinks
   readonly probeSources: ProbeSources
-  /** Ports at which a health check is answered here. */
+  /** Ports on this node whose health checks pass. */
   readonly healthy = new Set<number>()
-  /** What it says, from level `info` on. */
+  /** The speaker's log lines at level `info` and above. */
   readonly log: readonly LogLine[]
-  /** Of the program (CLOCK_MONOTONIC), and of the threads that answer and watch (CLOCK_BOOTTIME). */
+  /** Clocks of the main thread (CLOCK_MONOTONIC) and of the fast path threads (CLOCK_BOOTTIME). */
   readonly #clocks: Clocks
   readonly neighborReflex: SimReflex
   readonly #watch: SimBfdReflex
   readonly #pauseLimitMs: number
   #state: 'running' | 'stopped' | 'dead' = 'running'
-  /** Null: it was not. */
+  /** Time at which the process was suspended, or null if it is not suspended. */
   #stoppedAtMs: number | null = null
 
   constructor(options: SpeakerNodeOptions, clocks: Clocks, ring: OpenRing) {
@@ -97,14 +97,14 @@ export class SpeakerNode {
     this.probeSources.follow(this.speaker)
   }
 
-  /** Its sockets are bound; it has not begun. */
+  /** Creates a node and binds its sockets, without starting the speaker. */
   static async open(options: SpeakerNodeOptions): Promise<SpeakerNode> {
     const machine = new SleepingClock(options.clock)
     const clocks = { machine, program: new PausingClock(machine), threads: new PausingClock(options.clock) }
     return new SpeakerNode(options, clocks, await openRing(options, clocks))
   }
 
-  /** Whether it would answer a client that asks for this address now. */
+  /** Returns whether the node would currently reply to a client's ARP request for the address. */
   answers(ip: string): boolean {
     if (this.#state !== 'running') return false
     this.neighborReflex.sent.length = 0
@@ -112,7 +112,10 @@ export class SpeakerNode {
     return this.neighborReflex.sent.length > 0
   }
 
-  /** What it answers to a frame: its kernel for the node's own address, the speaker for those of Services. */
+  /**
+   * Returns the node's replies to a frame: from its kernel for the node address, and from the speaker for Service
+   * addresses.
+   */
   answersTo(frame: Uint8Array): Uint8Array[] {
     if (this.#state === 'dead') return []
     const kernel = this.links.list().flatMap((link) => answerOf(link, this.address, frame) ?? [])
@@ -127,41 +130,41 @@ export class SpeakerNode {
     for (const { index, name } of this.links.list()) if (name === linkName) this.neighborReflex.receive(index, frame)
   }
 
-  /** Gratuitous frames for an address since it was claimed here. */
+  /** Returns the number of gratuitous ARPs sent for an address since this node claimed it. */
   announced(ip: string): number {
     return this.speaker.view.counters().addresses.find((each) => each.ip === ip)?.gratuitous ?? 0
   }
 
-  /** Of the machine, for what runs on it and the network under it. */
+  /** Stops all timers of the node, as on power loss. The caller must also kill its host on the network. */
   halt(): void {
     this.#state = 'dead'
     this.#clocks.program.kill()
     this.#clocks.threads.kill()
   }
 
-  /** The main thread alone stands still. */
+  /** Blocks only the speaker's main thread. */
   hang(): void {
     this.#watch.setBusy(true)
     this.#clocks.program.stop()
   }
 
-  /** SIGSTOP. */
+  /** Suspends the process, as with SIGSTOP. */
   stop(nowMs: number): void {
     this.#pause(nowMs)
     this.#clocks.program.stop()
   }
 
-  /** The machine sleeps: the program's clock stands still as well. */
+  /** Simulates system sleep, during which the process's monotonic clock also stops. */
   sleep(nowMs: number): void {
     this.#pause(nowMs)
     this.#clocks.machine.sleep()
   }
 
-  /** SIGCONT, or the machine wakes up. The thread that answers notices before it has answered anything. */
+  /** Resumes after SIGSTOP or system sleep. The ARP fast path detects the suspension before it sends any reply. */
   goOn(nowMs: number): void {
     this.#state = 'running'
     this.#clocks.machine.wake()
-    this.#watch.setBusy(false) // what waits in its loop is older than its timers
+    this.#watch.setBusy(false) // Queued events are older than the overdue timers, so they are delivered first.
     this.#clocks.program.continue()
     this.#clocks.threads.continue()
     const pausedMs = nowMs - (this.#stoppedAtMs ?? nowMs)
@@ -232,7 +235,7 @@ async function openRing(
   return { membership, source, reflex, responder, probeSources, watch, links, healthy, log, lines }
 }
 
-/** News of objects wait while the process that is to hear them stands still. */
+/** Wraps an object source so that its events are deferred while the process is suspended. */
 function heardBy(process: PausingClock, source: ObjectSource): ObjectSource {
   return {
     ...source,

@@ -5,12 +5,15 @@ import { statusBody } from '../../src/programs/speaker/status/service-status.ts'
 import type { ServiceStatusApi } from '../../src/programs/speaker/status/service-statuses.ts'
 import type { StatusForm } from '../../src/programs/speaker/status/status-forms.ts'
 
-/** The objects of one form in a cluster, as node `me` sees them; test/cluster has the API server's own. */
+/**
+ * In-memory per-Service status objects of one kind (ServiceL2Status or ServiceBGPStatus), as seen by the node `me`.
+ * Other tests cover the real API server.
+ */
 export class StatusObjects<Answer> {
   readonly objects = new Map<string, KubeObject>()
-  /** Requests that came, in words. */
+  /** Descriptions of the requests received, in order. */
   readonly calls: string[] = []
-  /** What the next requests meet. */
+  /** Errors to throw for the next requests, in order. */
   faults: Fault<{ code: string }>[] = []
   readonly #form: StatusForm<Answer>
   #take: ((event: ObjectEvent) => void) | null = null
@@ -20,7 +23,7 @@ export class StatusObjects<Answer> {
     this.#form = form
   }
 
-  /** Puts one there; null: without its status. */
+  /** Stores a status object for a Service and node. A null status stores the object without one. */
   put(
     name: string,
     service: string,
@@ -44,14 +47,14 @@ export class StatusObjects<Answer> {
     if (node === 'me') setImmediate(() => take?.({ type: 'applied', object }))
   }
 
-  /** Takes one away, as somebody else may. */
+  /** Deletes an object, as another client might. */
   remove(name: string): void {
     const object = this.objects.get(name)
     this.objects.delete(name)
     if (object) setImmediate(() => this.#take?.({ type: 'deleted', object }))
   }
 
-  /** As a list and watch by this node's label. */
+  /** Emulates a list and watch filtered by this node's label. */
   follow(take: (event: ObjectEvent) => void): void {
     this.#take = take
     for (const object of this.objects.values()) {
@@ -59,7 +62,7 @@ export class StatusObjects<Answer> {
     }
   }
 
-  /** Requests of node `me`, and the list of others'. */
+  /** Returns the API through which node `me` writes its objects and lists those of other nodes. */
   api(): ServiceStatusApi<Answer> {
     return {
       create: async (service) => {
@@ -94,7 +97,7 @@ export class StatusObjects<Answer> {
     if (fault) throw fault
   }
 
-  /** Service and node of each, sorted. */
+  /** Returns the Service and node of each object as sorted strings. */
   nodes(): string[] {
     return [...this.objects.values()]
       .map(({ metadata: { labels }, status }) => {

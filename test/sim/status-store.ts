@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** An API server that keeps the objects by which speakers say what they do, and notes when each was written. */
+/** Fake API server that stores the speakers' status objects and records the time of each write. */
 import type { KubeApi, KubeRequest } from '../../src/kube/api.ts'
 import type { Clock } from '../../src/lib/clock.ts'
 import { fieldAt, textAt } from '../../src/lib/unchecked.ts'
@@ -9,9 +9,9 @@ const EMPTY_LIST = Buffer.from('{"kind":"List","metadata":{"resourceVersion":"1"
 export type Stored = Readonly<{ kind: string; service: string; node: string; hasStatus: boolean }>
 
 export class StatusStore implements KubeApi {
-  /** By path; Events are only counted. */
+  /** Stored objects, keyed by REST path. Events are only counted. */
   readonly objects = new Map<string, Stored>()
-  /** When each request that writes came, by the simulated clock. */
+  /** Simulated time of each write request. */
   readonly writesMs: number[] = []
   events = 0
   readonly #clock: Clock
@@ -30,11 +30,13 @@ export class StatusStore implements KubeApi {
     const before = this.objects.get(stored)
     if (method === 'DELETE') this.objects.delete(stored)
     else if (before) this.objects.set(stored, { ...before, hasStatus: true })
-    else this.#create(path.replace(/\/[^/]+\/status$/, ''), body) // server-side apply
+    else this.#create(path.replace(/\/[^/]+\/status$/, ''), body) // Server-side apply creates a missing object.
     return {}
   }
 
-  /** Nothing was there before, and nobody else changes anything: a watch has no news until it is closed. */
+  /**
+   * Returns an empty list, or a watch without events, because nothing exists initially and there are no other writers.
+   */
   async *stream({ query, signal }: KubeRequest): AsyncGenerator<Buffer> {
     if (query?.['watch'] === undefined) yield EMPTY_LIST
     else await new Promise((resolve) => signal?.addEventListener('abort', resolve))
@@ -42,18 +44,18 @@ export class StatusStore implements KubeApi {
 
   close(): void {}
 
-  /** Objects of this kind. */
+  /** Returns the stored objects of a kind. */
   of(kind: string): Stored[] {
     return [...this.objects.values()].filter((stored) => stored.kind === kind)
   }
 
-  /** Most writes within a second, from the first on. */
+  /** Highest number of writes in any one-second bucket. */
   get mostInSecond(): number {
     const perSecond = Map.groupBy(this.writesMs, (atMs) => Math.floor(atMs / 1000))
     return Math.max(0, ...perSecond.values().map(({ length }) => length))
   }
 
-  /** What the API server does when a Pod is deleted. */
+  /** Deletes a node's objects, as garbage collection does when its speaker Pod is deleted. */
   collect(node: string): void {
     for (const [path, stored] of this.objects) if (stored.node === node) this.objects.delete(path)
   }

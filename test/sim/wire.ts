@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A network in memory: links that tests plug in. */
+/** In-memory network interfaces, which tests can replace at any time. */
 import { formatIp } from '../../src/lib/ip.ts'
 import type { KernelRoute, Link, Links, RouteQuery } from '../../src/lib/net.ts'
 import { onLink } from '../../src/lib/on-link.ts'
@@ -32,7 +32,7 @@ export class SimLinks implements Links {
     this.#closed = true
   }
 
-  /** What the kernel would report next. */
+  /** Replaces the interfaces and notifies listeners, as after a netlink update. */
   replace(links: readonly Link[]): void {
     if (this.#closed) return
     this.#links = links

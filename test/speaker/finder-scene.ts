@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A speaker with a finder, on objects in memory. Its nodes `node-N` have the addresses 192.168.1.N. */
+/** Fixture for a speaker with connection forwarding on in-memory objects. Node `node-N` has the address 192.168.1.N. */
 import { Responder } from '../../src/l2/responder.ts'
 import { type Clock, systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
@@ -15,7 +15,10 @@ import { SimLinks } from '../sim/wire.ts'
 
 export const UPLINK = buildLink({ addresses: [{ address: '192.168.1.1', prefixBits: 24 }] })
 
-/** The Service `default/web-N` with policy Local and its EndpointSlice, with a Pod on each of these nodes. */
+/**
+ * Builds the Service `default/web-N` with externalTrafficPolicy Local, and an EndpointSlice with one Pod on each given
+ * node.
+ */
 export function served(number: number, nodes: readonly number[]): readonly [KubeObject, KubeObject] {
   const name = `web-${number}`
   const metadata = { name, namespace: 'default', labels: { 'kubernetes.io/service-name': name }, annotations: {} }
@@ -29,7 +32,7 @@ export function served(number: number, nodes: readonly number[]): readonly [Kube
   ]
 }
 
-/** The speaker of node-1, not started yet. */
+/** Creates the speaker of node-1 with connection forwarding enabled, without starting it. */
 export function finderScene(nodes: number, rules: FinderOptions['rules'], clock: Clock = systemClock) {
   const objects = new MemoryObjects()
   objects.apply(pool('a', ['10.0.0.0/16']), l2('a'))

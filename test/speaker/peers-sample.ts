@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** For tests: what a speaker with three peers knows: one up, one that nobody answers for, one by an interface. */
+/**
+ * Sample state of a speaker with three BGP peers: one established, one that refuses connections, and one unnumbered.
+ */
 import assert from 'node:assert/strict'
 import type { BfdView } from '../../src/bfd/sessions.ts'
 import type { Attributes, Open } from '../../src/bgp/codec/message.ts'
@@ -10,7 +12,7 @@ import { type Ip, parseIp } from '../../src/lib/ip.ts'
 import { parseCidr } from '../../src/lib/prefix.ts'
 import type { ConfiguredPeer, PeerReadings } from '../../src/programs/speaker/routers/peers-readings.ts'
 
-/** The moment that all of the sample is as of: 2026-01-02T00:00:00Z. */
+/** Reference time of the sample data: 2026-01-02T00:00:00Z. */
 export const NOW_MS = Date.UTC(2026, 0, 2)
 
 const OPEN: Open = {
@@ -90,7 +92,7 @@ const IDLE: SessionView = { ...DOWN, state: 'Idle', enabled: false, lastError: n
 
 const NOTHING = { sent: 0, pending: 0, attributeSets: 0 }
 const UNHEARD = { announced: 0, withdrawn: 0 }
-/** By name, as a speaker lists them. */
+/** Sample BGP peer states, sorted by name as a speaker lists them. */
 export const PEERS: readonly PeerView[] = [
   {
     name: 'tor-a',
@@ -135,7 +137,7 @@ const CONFIGURED = new Map<string, ConfiguredPeer>([
   ['uplink', { ...BARE, interface: 'eth1', remoteAs: 'external' }],
 ])
 
-/** The session of tor-a. */
+/** Sample state of the BFD session with the peer tor-a. */
 export const BFD: BfdView = {
   names: ['tor-a'],
   address: '10.0.0.1',

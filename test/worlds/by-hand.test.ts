@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Small worlds whose outcome was derived from what simulate promises, and only then compared with what it says. */
+/**
+ * Small golden cases whose expected results were derived by hand from the guarantees of `metallb simulate`, not copied
+ * from its output.
+ */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,7 +16,10 @@ import { parseExactly, simulated } from './simulate.ts'
 const directory = mkdtempSync(join(tmpdir(), 'metallb-by-hand-'))
 after(() => rmSync(directory, { recursive: true }))
 
-/** Sentences shown, arguments (a text that begins with `---` and a line break becomes a file), status, part of the JSON. */
+/**
+ * IDs of the covered guarantees, arguments (one that starts with `---` and a newline is written to a file), the exit
+ * status, and a subset of the expected JSON.
+ */
 type World = readonly [shows: string, args: readonly string[], status: 0 | 1, expected: object]
 
 const POOL = pool('a', '192.0.2.0/30')
@@ -34,7 +40,7 @@ const NODES = node('n1', 'host: n1') + node('n2', 'host: n2')
 const on = (at: string) => `nodeSelectors: [{ matchLabels: { host: ${at} } }]`
 const peerOn = (at: string, name: string, more = '') => peer(name, `peerAddress: 10.0.0.1, ${on(at)}${more}`)
 const FROM_BOTH = POOL + l2() + bgp() + NODES + peerOn('n1', 'p1') + peerOn('n2', 'p2') + S + endpoints('s', 'n1')
-/** A second pool, and a Service that has to take its address from there. */
+/** A second pool, and a Service that requests its address from that pool. */
 const MORE = pool('more', '198.51.100.0/32') + service('t', ', loadBalancerIP: 198.51.100.0') + endpoints('t', 'n1')
 
 const WORLDS: readonly World[] = [
@@ -481,7 +487,7 @@ const WORLDS: readonly World[] = [
 ]
 
 for (const [index, [shows, args, status, expected]] of WORLDS.entries()) {
-  test(`${index}: ${shows
+  test(`simulate case ${index}: ${shows
     .split(' ')
     .map((id) => SENTENCES[id])
     .join('; ')}`, async () => {
@@ -497,13 +503,13 @@ for (const [index, [shows, args, status, expected]] of WORLDS.entries()) {
   })
 }
 
-test('each sentence has a world, and each world a sentence', () => {
+test('every guarantee of simulate has a hand-derived case, and every case refers to existing guarantees', () => {
   const shown = new Set(WORLDS.flatMap(([shows]) => shows.split(' ')))
   assert.deepEqual([...shown].toSorted(), Object.keys(SENTENCES).toSorted())
 })
 
 for (const [sentence, [file, words]] of Object.entries(SHOWN_ELSEWHERE)) {
-  test(`shown in ${file}: ${sentence}`, () => {
+  test(`${file} covers this guarantee of simulate: ${sentence}`, () => {
     assert.ok(readFileSync(join(import.meta.dirname, '../..', file), 'utf8').includes(words))
   })
 }

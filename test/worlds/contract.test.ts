@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What `metallb simulate` promises, sentence by sentence: small worlds in contract/, and beside them the whole documents
- * that must come out.
+ * Golden tests of the output contract of `metallb simulate`. contract/ holds small manifests and the complete JSON
+ * output that each case must produce.
  */
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
@@ -11,103 +11,103 @@ import { parseExactly, simulated } from './simulate.ts'
 
 process.chdir(join(import.meta.dirname, 'contract'))
 
-/** Sentence, document, arguments, exit status. */
+/** The guarantee under test, the name of the golden file, the arguments, and the exit status. */
 const WORLDS: readonly (readonly [string, string, string, 0 | 1])[] = [
   [
-    'namespaces, List, ignored kinds, canonical text, unbounded counters, refusal and exit 1',
+    'handles namespaces, Lists, ignored kinds and unbounded counters, prints canonical JSON, and exits 1 on an allocation error',
     'allocation',
     'allocation.yaml',
     1,
   ],
   [
-    'live state counts; another class is not handled but its address counts; headless; an invalid request',
+    'honors existing addresses, also those of another class, and reports headless Services and invalid requests',
     'live-state',
     'live-state.yaml',
     1,
   ],
-  ['--lb-class says which classes are handled', 'lb-class', 'live-state.yaml --lb-class example.com/other', 0],
+  ['handles the classes named by --lb-class', 'lb-class', 'live-state.yaml --lb-class example.com/other', 0],
   [
-    'order of work: those that keep, those that must move, the older, the rest',
+    'allocates first to Services that keep their address, then to those that must move, then to the rest by age',
     'order-of-work',
     'order-of-work.yaml',
     1,
   ],
   [
-    'l2, bgp and silent of every node; communities by number; noPeer where there is no session',
+    'lists Layer 2 and BGP announcements and skip reasons per node, with sorted communities',
     'announcing',
     'announcing.yaml',
     0,
   ],
-  ['--speakers names those that are alive', 'speakers', 'announcing.yaml --speakers n2', 0],
+  ['treats only the nodes named by --speakers as alive', 'speakers', 'announcing.yaml --speakers n2', 0],
   [
-    '--interfaces: a node without any interface of the advertisement is no candidate',
+    'excludes a node that has none of the advertised interfaces according to --interfaces',
     'interfaces',
     'announcing.yaml --interfaces n1=wlan0 --interfaces n2=wlan0',
     0,
   ],
-  ['a bgp row is the united route of all Services that give its prefix to the session', 'united', 'united.yaml', 0],
+  ['merges the routes of all Services that share a prefix into one row per session', 'united', 'united.yaml', 0],
   [
-    '--then carries addresses over, and changes says nothing where nothing changed',
+    'carries addresses over to a --then step and reports no changes for unchanged Services',
     'carried-over',
     'steps.yaml --then steps.then.yaml',
     1,
   ],
   [
-    'a new manifest with a status of its own counts as it stands',
+    'uses the status of a replacing manifest instead of the carried-over addresses',
     'own-status',
     'steps.yaml --then steps.cleared.yaml',
     1,
   ],
   [
-    '--delete belongs to its --then: freed room goes to who waits, changes has before and after',
+    'applies --delete to its --then step and gives the freed address to a waiting Service',
     'deleted',
     'steps.yaml --then --delete Service/default/first',
     0,
   ],
   [
-    'metallb.io/replaces: the new pool and peer take over, and the old names mean them',
+    'lets a pool and a peer with metallb.io/replaces take over references to the old names',
     'split',
     'split.yaml --then split.then.yaml',
     0,
   ],
-  ['an added Service has null before', 'added', 'steps.yaml --then order-of-work.yaml', 1],
+  ['reports an added Service as a change from null', 'added', 'steps.yaml --then order-of-work.yaml', 1],
   [
-    'the state is that of the last step, changes are against the step before',
+    'prints the state of the last step and the changes from the previous step',
     'three-steps',
     'steps.yaml --then steps.then.yaml --then --delete Service/default/first',
     0,
   ],
   [
-    'a first step with an error in a BGPPeer: there are pools, and nothing is announced by BGP',
+    'loads pools but announces nothing by BGP if the first step has an invalid BGPPeer',
     'invalid-first',
     'invalid.yaml',
     1,
   ],
   [
-    'a later step with errors in a pool and a peer: the last valid ones stay in use, all problems are reported',
+    'keeps the last valid pools and peers if a later step has errors, and reports all problems',
     'invalid-later',
     'steps.yaml --then invalid.yaml',
     1,
   ],
   [
-    'what the schema or a CEL rule refuses, and what is in the wrong namespace, is an error and left out',
+    'reports and omits objects that violate the schema or a CEL rule, or are in the wrong namespace',
     'unusable',
     'unusable.yaml',
     1,
   ],
   [
-    'an error of a document that a later step replaces is no error any more',
+    'drops the errors of an object that a later step replaces or deletes',
     'cured',
     'steps.yaml --then invalid.yaml --then --delete IPAddressPool/metallb-system/b --delete BGPPeer/metallb-system/tor',
     1,
   ],
-  ['the same object twice in one step is an error, and the later one counts', 'twice', 'twice.yaml', 1],
-  ['every served version is read: BGPPeer v1beta1', 'old-peer', 'old-peer.yaml', 0],
-  ['--namespace is where metallb.io objects count', 'namespace', 'old-peer.yaml --namespace lb', 0],
+  ['reports an object that appears twice in one step, and uses the later one', 'twice', 'twice.yaml', 1],
+  ['reads every served API version, including BGPPeer v1beta1', 'old-peer', 'old-peer.yaml', 0],
+  ['reads metallb.io objects from the namespace given by --namespace', 'namespace', 'old-peer.yaml --namespace lb', 0],
 ]
 
 for (const [sentence, name, args, status] of WORLDS) {
-  test(`${name}: ${sentence}`, async () => {
+  test(`simulate ${sentence} (${name}.json)`, async () => {
     const found = await simulated(args)
     const file = `${name}.json`
     if (process.env['WORLDS_WRITE'] !== undefined && !existsSync(file)) writeFileSync(file, found.text)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `simulate A --then B` says what a running controller does that saw A and then B, with other pools in B or the same ones. */
+/**
+ * Property tests that `simulate A --then B` predicts what a running controller does when it sees A and then B, with
+ * changed or unchanged pools.
+ */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -85,7 +88,7 @@ async function bySimulate(first: readonly KubeObject[], second: readonly KubeObj
   return Object.fromEntries(found.services.map(({ name, ips, refusal }) => [name, ips.join() || refusal?.code]))
 }
 
-test('any Services, any two sets of pools, some Services deleted', async () => {
+test('simulate matches the controller for random Services, changed pools and deletions', async () => {
   await fc.assert(
     fc.asyncProperty(services, services, ends, ends, fc.subarray(['a', 'b', 'c']), async (one, two, m, n, chosen) => {
       const first = [pool('p', 1, m), ...one.map(service)]
@@ -99,21 +102,23 @@ test('any Services, any two sets of pools, some Services deleted', async () => {
   )
 })
 
-/** `web 192.0.2.1` or `web none`, for each Service. */
+/** Formats each Service's result as `<name> <address>` or `<name> none`. */
 function addresses(found: Readonly<Record<string, string | undefined>>): string[] {
   return Object.entries(found).map(([name, what = '']) => `${name} ${/^\d/.test(what) ? what : 'none'}`)
 }
 
-/** Only for those that ask for it, so that a Service may leave pool p while others wait for room there. */
+/**
+ * A pool without autoAssign, so that a Service can leave pool p on request while others wait for a free address there.
+ */
 const reserved = { ...pool('q', 12, 12), spec: { addresses: ['192.0.2.12/32'], autoAssign: false } }
 
-test('any Services, pools that stay as they are, some Services deleted', async () => {
+test('simulate matches the controller for random Services, unchanged pools and deletions', async () => {
   await fc.assert(
     fc.asyncProperty(services, services, ends, fc.subarray(['a', 'b', 'c']), async (one, changed, m, chosen) => {
       const pools = [pool('p', 1, m), reserved]
       const touched = new Set<string>(changed.map(({ name }) => name))
       const gone = one.flatMap(({ name }) => (chosen.includes(name) && !touched.has(name) ? [name] : []))
-      // Most Services are as they were, so that the controller has no reason of its own to look at them.
+      // Most Services are unchanged, so no watch event makes the controller reconcile them.
       const first = [...pools, ...one.map(service)]
       const second = [...pools, ...changed.map(service)]
       const [foretold, done] = [await bySimulate(first, second, gone), await byController(first, second, gone)]

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Guides show what the commands print: the files of a guide are written out, and its commands run over them. */
+/**
+ * Checks that the command output shown in the guides is current, by writing each guide's files to disk and running its
+ * commands on them.
+ */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -12,7 +15,7 @@ import { fieldAt, listAt } from '../../src/lib/unchecked.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 
-/** Pages, with the number of files and of commands that each shows. */
+/** The guides to check, with the number of files and of commands that each shows. */
 const PAGES: readonly (readonly [name: string, files: number, commands: number])[] = [
   ['docs/guides/dry-run', 1, 1],
   ['test/worlds/outputs', 5, 8],
@@ -37,11 +40,11 @@ for (const [name, ...expected] of PAGES) {
     writeFileSync(join(directory, file), text)
   }
 
-  test(`${name}.md shows files, and commands with their output`, () => {
+  test(`${name}.md contains the expected number of example files and commands`, () => {
     assert.deepEqual([files.length, commands.length], expected)
   })
   for (const { line, output } of commands) {
-    test(`${name}.md: metallb ${line}`, () => {
+    test(`${name}.md shows the actual output of metallb ${line}`, () => {
       const { stdout } = spawnSync(join(ROOT, 'bin/metallb'), line.split(' '), { cwd: directory, encoding: 'utf8' })
       assert.equal(stdout, output)
     })
@@ -50,7 +53,7 @@ for (const [name, ...expected] of PAGES) {
 
 const documentsOf = (text: string) => parseAllDocuments(text).map((document): unknown => document.toJS())
 
-test('the manifest of zones.md is that of its example', () => {
+test('the manifest in zones.md matches examples/zones/layer2.yaml', () => {
   const examples = documentsOf(readFileSync(join(ROOT, 'examples/zones/layer2.yaml'), 'utf8'))
   const guide = readFileSync(join(ROOT, 'docs/guides/zones.md'), 'utf8')
   const shown = [...guide.matchAll(/^```yaml\n(apiVersion.*?)^```$/gms)].flatMap(([, text = '']) => documentsOf(text))
@@ -58,10 +61,10 @@ test('the manifest of zones.md is that of its example', () => {
   for (const manifest of shown) assert.ok(examples.some((example) => isDeepStrictEqual(example, manifest)))
 })
 
-test('the configurations of routers.md have the list that the command prints', () => {
+test('the router configurations in routers.md contain the output of metallb prefix-list', () => {
   const guide = readFileSync(join(ROOT, 'docs/guides/routers.md'), 'utf8')
   const [, cluster = ''] = /^```yaml\n(.*?)^```$/ms.exec(guide) ?? []
-  // IOS-XE takes the lines of FRR.
+  // IOS-XE uses the same prefix-list syntax as FRR.
   for (const router of ['frr', 'cisco', 'bird']) {
     const args = ['prefix-list', '-', '-o', router]
     const { stdout } = spawnSync(join(ROOT, 'bin/metallb'), args, { input: cluster, encoding: 'utf8' })
@@ -69,7 +72,7 @@ test('the configurations of routers.md have the list that the command prints', (
   }
 })
 
-test('examples/istio has the same weights for a GlobalService, which is valid, and for Istio', () => {
+test('examples/istio has a valid GlobalService whose weights match the Istio routes', () => {
   const [ours = '', theirs = ''] = ['global-service', 'mesh'].map((name) =>
     readFileSync(join(ROOT, `examples/istio/${name}.yaml`), 'utf8'),
   )
@@ -99,7 +102,7 @@ test('examples/istio has the same weights for a GlobalService, which is valid, a
 })
 
 for (const name of ['bgp', 'change-a-pool', 'one-name', 'at-most-one']) {
-  test(`the manifests of ${name}.md, which no other test applies, have no error`, () => {
+  test(`the manifests in ${name}.md pass metallb check`, () => {
     const guide = readFileSync(join(ROOT, `docs/guides/${name}.md`), 'utf8')
     const input = [...guide.matchAll(/^```yaml\n(apiVersion.*?)^```$/gms)].map(([, text]) => text).join('---\n')
     assert.notEqual(input, '')

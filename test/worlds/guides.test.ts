@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What people find in guides to MetalLB, in worlds that make sense together: several clusters, high availability, several
- * routers, the basics, an enterprise. `+` joins files of guides/, `>` begins a second step.
+ * Simulates the configurations found in third-party MetalLB guides, in consistent combinations: multi-cluster, high
+ * availability, several routers, the basics and an enterprise setup. In a case, `+` joins files of guides/ and `>`
+ * starts a second step.
  */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -14,15 +15,18 @@ import { simulated } from './simulate.ts'
 process.chdir(join(import.meta.dirname, 'guides'))
 
 type Facts = Readonly<{
-  /** Errors by code; none: the configuration is in use. */
+  /** Expected error codes. If there are none, the configuration must be in use. */
   errors?: readonly string[]
-  /** Warnings that must be among those there are. */
+  /** Warning codes that must be among those reported. */
   warns?: readonly string[]
-  /** Service → its address, or the code of the refusal. */
+  /** Maps each Service to its address or to the code of its allocation error. */
   services: Readonly<Record<string, string>>
-  /** Service → `peer prefix communities prepend` of its routes, each once, and how many nodes send them. */
+  /**
+   * Maps a Service to its distinct routes as `peer prefix communities prepend`, with the number of nodes that advertise
+   * each.
+   */
   routes?: Readonly<Record<string, readonly string[]>>
-  /** Service → the only node that can answer on layer 2. */
+  /** Maps a Service to the only node that may announce it on Layer 2. */
   answers?: Readonly<Record<string, string>>
 }>
 
@@ -31,27 +35,35 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     const [ip, asn] = [`192.168.100.${[1, 51, 101][at]}`, [64500, 64502, 64503][at]]
     const routes = { 'demo-app': [`router-1 ${ip}/32 ${asn}:100 from 3`, `router-2 ${ip}/32 ${asn}:100 from 3`] }
     const files = `nodes+cluster-${cluster}+demo-app-${cluster}`
-    return [`cluster ${cluster}`, files, { warns: ['localPrefOnEbgp'], services: { 'demo-app': ip }, routes }] as const
+    return [
+      `multi-cluster guide: cluster ${cluster} advertises its Service to both routers`,
+      files,
+      { warns: ['localPrefOnEbgp'], services: { 'demo-app': ip }, routes },
+    ] as const
   }),
-  ['a pool for the global address stands beside that of the cluster', 'nodes+cluster-a+global-pool', { services: {} }],
   [
-    'a global address that no pool holds is refused',
+    "multi-cluster guide: a pool for the global address is valid together with the cluster's pool",
+    'nodes+cluster-a+global-pool',
+    { services: {} },
+  ],
+  [
+    'multi-cluster guide: a global address that is in no pool is rejected',
     'nodes+cluster-a+global-lb',
     { services: { 'global-lb': 'addressInNoPool' } },
   ],
   [
-    'with a pool for it, it is given',
+    'multi-cluster guide: the global address is assigned when a pool contains it',
     'nodes+cluster-a+global-pool+global-lb',
     { services: { 'global-lb': '192.168.100.200' } },
   ],
 
   [
-    'high availability on layer 2',
+    'high availability guide: a Service gets an address from the Layer 2 pool',
     'ha-nodes+ha-layer2+ha-service',
     { services: { 'test-lb-service': '192.168.1.100' } },
   ],
   [
-    'high availability by BGP: .0 is skipped, three nodes announce to two routers',
+    'high availability guide: the BGP pool skips .0, and three nodes advertise to two routers',
     'ha-nodes+ha-bgp+ha-plain',
     {
       services: { plain: '10.0.100.1' },
@@ -59,13 +71,13 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'both in one cluster: the first automatic pool is by name',
+    'high availability guide: with Layer 2 and BGP pools, the first pool by name is used',
     'ha-nodes+ha-layer2+ha-bgp+ha-plain',
     { services: { plain: '10.0.100.1' } },
   ],
 
   [
-    'three routers, one advertisement',
+    'routers guide: one advertisement reaches three routers',
     'nodes+routers-pools+routers-peers+routers-production+routers-critical',
     {
       services: { 'critical-service': '192.168.1.240' },
@@ -73,7 +85,7 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'an aggregate wider than the pool is refused',
+    'routers guide: an aggregate that is wider than the pool is rejected',
     'nodes+routers-pools+routers-peers+routers-development',
     {
       errors: ['aggregationExceedsPool'],
@@ -81,7 +93,7 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'corrected, with a pool of its own /24',
+    'routers guide: a /24 aggregate is advertised when the pool is a /24',
     'nodes+routers-wide-pool+routers-peers+routers-development+routers-development-service',
     {
       services: { dev: '192.168.2.0' },
@@ -89,7 +101,7 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'a router for each node',
+    'routers guide: each node advertises only to its own router',
     'nodes+routers-pools+routers-node-peers+routers-production+routers-critical',
     {
       services: { 'critical-service': '192.168.1.240' },
@@ -97,7 +109,7 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'two peers on one address are refused together',
+    'routers guide: BGPPeers with the same address are rejected',
     'nodes+routers-peers+routers-node-peers',
     {
       errors: ['peersShareAddress', 'peersShareAddress', 'peersShareAddress'],
@@ -105,7 +117,7 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'ECMP: a second advertisement with equal localPref is no conflict',
+    'routers guide: a second ECMP advertisement with the same localPref does not conflict',
     'nodes+routers-pools+routers-peers+routers-production+routers-ecmp+routers-critical',
     {
       services: { 'critical-service': '192.168.1.240' },
@@ -113,7 +125,7 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'graceful restart without its BFD profile holds the configuration back',
+    'routers guide: the graceful restart peer is invalid without its BFDProfile',
     'nodes+routers-pools+routers-graceful',
     {
       errors: ['unknownBfdProfile'],
@@ -121,12 +133,12 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'with the profile it is in use',
+    'routers guide: the graceful restart peer is valid with its BFDProfile',
     'nodes+routers-pools+routers-graceful+routers-default-profile+routers-production',
     { services: {} },
   ],
   [
-    'fast failover by BFD',
+    'routers guide: a peer with BFD receives the route',
     'nodes+routers-pools+routers-bfd+routers-production+routers-plain',
     {
       services: { plain: '192.168.1.240' },
@@ -134,12 +146,12 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'fast failover beside another peer on that address is refused',
+    'routers guide: the BFD peer is rejected together with another peer at the same address',
     'nodes+routers-bfd+routers-peers',
     { errors: ['peersShareAddress'], services: {} },
   ],
   [
-    'a filtered advertisement',
+    'routers guide: a filtered advertisement announces only the selected Service',
     'nodes+routers-pools+routers-peers+routers-filtered+routers-critical+routers-plain',
     {
       services: { 'critical-service': '192.168.1.240', plain: '192.168.1.241' },
@@ -150,7 +162,7 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'filtered beside the other one: accepted, and silent for its conflict',
+    'routers guide: a filtered advertisement with a conflicting localPref is accepted, but its Service is not announced',
     'nodes+routers-pools+routers-peers+routers-production+routers-filtered+routers-critical',
     {
       services: { 'critical-service': '192.168.1.240' },
@@ -158,7 +170,7 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'prepending beside the other one is refused',
+    'routers guide: a prepending advertisement with a conflicting localPref is rejected',
     'nodes+routers-pools+routers-peers+routers-production+routers-prepend',
     {
       errors: ['localPrefConflict'],
@@ -166,7 +178,7 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'prepending alone: only router-3 hears of it',
+    'routers guide: a prepending advertisement on its own reaches only router-3',
     'nodes+routers-pools+routers-peers+routers-prepend+routers-plain',
     {
       services: { plain: '192.168.1.240' },
@@ -174,7 +186,7 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'a pinned Service announces from its endpoint only',
+    'routers guide: a Service pinned to one node is advertised only from that node',
     'nodes+routers-pools+routers-peers+routers-production+routers-pinned',
     {
       services: { 'pinned-service': '192.168.1.241' },
@@ -183,19 +195,19 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
   ],
 
   [
-    'the basics',
+    'basics guide: a Service and an ingress get addresses from the Layer 2 pool',
     'nodes+basics-layer2+basics-service+basics-ingress',
     {
       services: { 'nginx-service': '192.168.1.240', 'nginx-ingress': '192.168.1.241' },
     },
   ],
   [
-    'a health check annotation changes no address',
+    'basics guide: a health check annotation does not change the address',
     'nodes+basics-layer2+basics-health',
     { services: { 'nginx-service': '192.168.1.240' } },
   ],
   [
-    'host names in peers: an address, and no router that sees it',
+    "basics guide: hostnames in an advertisement's peers cause a warning and no routes",
     'basics-bgp-hosts+basics-service',
     {
       warns: ['unknownPeer'],
@@ -204,7 +216,7 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'names of BGPPeers in peers',
+    "basics guide: BGPPeer names in an advertisement's peers select the router",
     'basics-bgp+basics-service',
     {
       services: { 'nginx-service': '203.0.113.0' },
@@ -212,26 +224,30 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'two pools of one range are refused together',
+    'basics guide: two pools with the same range are rejected',
     'basics-layer2+basics-interface',
     { errors: ['poolOverlap'], services: {} },
   ],
-  ['one interface', 'basics-interface+basics-service', { services: { 'nginx-service': '192.168.1.240' } }],
+  [
+    'basics guide: a pool advertised on one interface assigns an address',
+    'basics-interface+basics-service',
+    { services: { 'nginx-service': '192.168.1.240' } },
+  ],
 
   [
-    'enterprise: pools for both protocols',
+    'enterprise guide: the Layer 2 and BGP pools assign an address',
     'enterprise-nodes+enterprise-pools+enterprise-secret+routers-plain',
     {
       services: { plain: '10.0.3.200' },
     },
   ],
   [
-    'enterprise: without Secret and profile',
+    'enterprise guide: the configuration is invalid without its Secret and BFDProfile',
     'enterprise-nodes+enterprise-pools',
     { errors: ['unknownBfdProfile', 'unknownSecret'], services: {} },
   ],
   [
-    'enterprise: a primary and a secondary router',
+    'enterprise guide: the primary and the secondary router both receive the route',
     'enterprise-nodes+enterprise-peers+enterprise-peer-secrets+enterprise-peer-pool+routers-plain',
     {
       services: { plain: '10.0.3.200' },
@@ -244,14 +260,14 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'enterprise: zones',
+    'enterprise guide: each Service gets an address from the pool of its zone',
     'enterprise-nodes+enterprise-zones+enterprise-zone-services',
     {
       services: { 'in-a': '10.0.3.100', 'in-b': '10.0.3.130', nowhere: 'noAvailablePool' },
     },
   ],
   [
-    'enterprise: zones beside the other pools',
+    'enterprise guide: the zone pools overlap the other pools and are rejected',
     'enterprise-nodes+enterprise-zones+enterprise-pools+enterprise-secret',
     {
       errors: ['poolOverlap', 'poolOverlap'],
@@ -259,7 +275,7 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'enterprise: classes, frontends on their own node',
+    'enterprise guide: Services get addresses by class, and the frontend is announced from its dedicated node',
     'enterprise-nodes+enterprise-classes>enterprise-frontends',
     {
       services: { 'api-gateway-lb': '10.0.3.101', 'internal-app': '10.0.3.100', 'web-frontend-lb': '192.168.1.100' },
@@ -267,7 +283,7 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'enterprise: databases without the label of the pool',
+    "enterprise guide: database Services without the pool's label get no address",
     'enterprise-nodes+enterprise-classes+enterprise-databases',
     {
       services: {
@@ -278,7 +294,7 @@ const WORLDS: readonly (readonly [string, string, Facts])[] = [
     },
   ],
   [
-    'enterprise: databases with it',
+    "enterprise guide: database Services with the pool's label get their addresses",
     'enterprise-nodes+enterprise-classes+enterprise-databases-labelled',
     {
       services: {
@@ -331,7 +347,7 @@ for (const [name, files, { errors = [], warns = [], services, routes = {}, answe
   })
 }
 
-/** Whoever answers for the Service where no other speaker lives. */
+/** Returns the nodes that announce the Service on Layer 2 when each is the only live speaker. */
 async function candidatesFor(service: string, interfaces = ''): Promise<string[]> {
   const files = `ha-nodes.yaml ha-layer2.yaml ${service}.yaml`
   const nodes = ['infra-1', 'worker-1', 'worker-2', 'worker-3', 'worker-4']
@@ -343,15 +359,19 @@ async function candidatesFor(service: string, interfaces = ''): Promise<string[]
   return (await Promise.all(alone)).flat()
 }
 
-test('high availability on layer 2: one of several nodeSelectors is enough, and a node needs one of the interfaces', async () => {
+test('high availability guide: a Layer 2 candidate must match one of the nodeSelectors and have one of the interfaces', async () => {
   const all = ['infra-1', 'worker-1', 'worker-2', 'worker-3']
-  assert.deepEqual(await candidatesFor('ha-service'), all, 'worker-4 is excluded, and has no other label')
+  assert.deepEqual(
+    await candidatesFor('ha-service'),
+    all,
+    'worker-4 must not be a candidate: it is excluded and matches no other selector',
+  )
   const interfaces = '--interfaces infra-1=wlan0 --interfaces worker-1=eth0 --interfaces worker-2=ens192,wlan0'
   assert.deepEqual(await candidatesFor('ha-service', interfaces), ['worker-1', 'worker-2', 'worker-3'])
   assert.deepEqual(await candidatesFor('ha-secondary', interfaces), ['infra-1', 'worker-1', 'worker-2'])
 })
 
-/** What only another file can say is a warning where a file is checked alone. */
+/** When a file is checked alone, a reference to an object in another file must be only a warning. */
 const ALONE = readdirSync('.').filter((name) => name.endsWith('.yaml'))
 const CHECK = {
   output: 'json',
@@ -362,7 +382,7 @@ const CHECK = {
   serviceNetwork: [],
 } as const
 for (const file of ALONE) {
-  test(`${file} alone: check blames nothing on a file that is not there`, async () => {
+  test(`metallb check reports no errors for ${file} on its own`, async () => {
     const { text, status } = await check([file], CHECK)
     const { problems }: { problems: { severity: string; code: string }[] } = JSON.parse(text)
     const errors = problems.filter(({ severity }) => severity === 'error')
@@ -371,7 +391,7 @@ for (const file of ALONE) {
   })
 }
 
-test('two objects in one document, as the enterprise guide has them: the line, the guess, and one object fewer', async () => {
+test('metallb check reports the line and suggests a missing --- for two objects in one YAML document', async () => {
   const whole = readFileSync('enterprise-pools.yaml', 'utf8')
   const [pool = '', advertisement = '', other = ''] = whole.split('---\n')
   const directory = mkdtempSync(join(tmpdir(), 'metallb-guides-'))
@@ -394,7 +414,7 @@ test('two objects in one document, as the enterprise guide has them: the line, t
     )
     assert.ok(
       problems.some(({ code }) => code === 'unadvertisedPool'),
-      'there is no L2Advertisement',
+      'the overwritten L2Advertisement must leave a pool unadvertised',
     )
   } finally {
     rmSync(directory, { recursive: true })

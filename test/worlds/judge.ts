@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs the worlds named on the command line against the sources beside it, which a mutant may have changed. Prints
- * `caught <world>` for the first that comes out otherwise, `survived` if none does; what cannot be loaded exits with 1.
+ * Runs the golden cases named on the command line against this copy of the sources, which may contain a mutant. Prints
+ * `caught <case>` for the first case that fails, or `survived` if all pass. Exits with 1 if the sources cannot be
+ * loaded.
  */
 import { comesOut } from './rule-outcome.ts'
 import { readWorld } from './rule-worlds.ts'

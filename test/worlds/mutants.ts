@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Copies of the sources in which one mutant at a time lives, and the worlds that look for it there. */
+/**
+ * Mutation testing: applies one mutant at a time to a temporary copy of the sources and runs golden cases against it.
+ */
 import { execFile } from 'node:child_process'
 import { cp, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -9,19 +11,24 @@ import type { Mutant } from './rule.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const COPIED = ['src', 'test/worlds', 'package.json']
-/** A mutant may turn a loop into one without end. */
+/** Time limit in milliseconds for one run, because a mutant can cause an infinite loop. */
 const LIMIT_MS = 20_000
 
-/** `source` with the mutant in it. Throws where its text does not stand there exactly once, which is a row out of date. */
+/**
+ * Returns the source with the mutant applied. Throws if the mutant's search text does not occur exactly once, which
+ * means that the mutant is out of date.
+ */
 export function mutate(source: string, { file, find, replace }: Mutant): string {
   const [before, after, ...more] = source.split(find)
   if (before === undefined || after === undefined || more.length > 0) {
-    throw new Error(`${file} has ${more.length + (after === undefined ? 0 : 1)} times, not once: ${find}`)
+    throw new Error(
+      `${file} contains the mutant's search text ${more.length + (after === undefined ? 0 : 1)} times, not once: ${find}`,
+    )
   }
   return before + replace + after
 }
 
-/** One copy of the tree, from `Arena.open`. Not for two mutants at once. */
+/** A temporary copy of the source tree for mutation testing, made by `create`. It can run only one mutant at a time. */
 export class Arena {
   readonly #root: string
 
@@ -36,7 +43,10 @@ export class Arena {
     return new Arena(root)
   }
 
-  /** The world of these that comes out otherwise with the mutant than without; null where none does. */
+  /**
+   * Applies the mutant and returns the name of the first golden case that fails, or null if the mutant survives all of
+   * them.
+   */
   async hunt(mutant: Mutant, worlds: readonly string[]): Promise<string | null> {
     const path = join(this.#root, mutant.file)
     const source = await readFile(path, 'utf8')
@@ -49,10 +59,10 @@ export class Arena {
     }
   }
 
-  /** What does not end in time is caught as well: it does not come out as expected. */
+  /** Runs the golden cases in a child process and returns its output. A timeout is reported as a caught mutant. */
   async #judge(worlds: readonly string[]): Promise<string> {
     const judge = join(this.#root, 'test/worlds/judge.ts')
-    // Only the file with the mutant is compiled anew: the cache goes by content.
+    // The compile cache is keyed by content, so only the mutated file is recompiled.
     const env = { ...process.env, NODE_COMPILE_CACHE: join(this.#root, 'compiled') }
     try {
       return (await promisify(execFile)(process.execPath, [judge, ...worlds], { timeout: LIMIT_MS, env })).stdout

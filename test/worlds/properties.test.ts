@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What holds for `metallb simulate` of any manifests. */
+/** Property tests of `metallb simulate` that must hold for any manifests. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,10 +13,10 @@ const CONTRACT = join(import.meta.dirname, 'contract')
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-worlds-'))
 after(() => rmSync(scratch, { recursive: true }))
 
-/** Worlds without objects that stand twice: there the order is what is asked for. */
+/** Excludes the case with duplicate objects, where the order is significant. */
 const names = readdirSync(CONTRACT).filter((name) => name.endsWith('.yaml') && name !== 'twice.yaml')
 
-/** The objects of a world, those in lists too. */
+/** Returns the objects of a manifest file, including the items of Lists. */
 function objectsIn(name: string): unknown[] {
   const chunks = readFileSync(join(CONTRACT, name), 'utf8').split(/^---$/m)
   return chunks.flatMap((chunk): unknown[] => {
@@ -27,7 +27,9 @@ function objectsIn(name: string): unknown[] {
   })
 }
 
-/** Lines and files move with the objects; nothing else does. */
+/**
+ * Parses the output and blanks the file and line of each problem, the only values that depend on where an object is.
+ */
 function withoutPlaces(text: string): unknown {
   const value = parseExactly(text)
   assert(typeof value === 'object' && value !== null && 'problems' in value && Array.isArray(value.problems))
@@ -36,7 +38,7 @@ function withoutPlaces(text: string): unknown {
 }
 
 for (const name of names) {
-  test(`${name}: neither the order of objects nor how they are spread over files changes anything`, async () => {
+  test(`simulate output for ${name} does not depend on the order of objects or their distribution over files`, async () => {
     const objects = objectsIn(name)
     const expected = withoutPlaces((await simulated(join(CONTRACT, name))).text)
     const shuffled = fc.shuffledSubarray(objects, { minLength: objects.length })
@@ -59,7 +61,7 @@ for (const name of names) {
     )
   })
 
-  test(`${name}: the output is canonical, and the same every time`, async () => {
+  test(`simulate output for ${name} is canonical and deterministic`, async () => {
     const [one, two] = [await simulated(join(CONTRACT, name)), await simulated(join(CONTRACT, name))]
     assert.equal(one.text, two.text)
     const lists = ['services', 'pools'] as const

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What comes of a world: the JSON of `simulate`, made in this process. */
+/** Runs `metallb simulate` in-process for a golden case and compares its JSON with the expected result. */
 import { isDeepStrictEqual } from 'node:util'
 import { answer } from '../../src/programs/cli/simulate/main.ts'
 import type { RuleWorld } from './rule-worlds.ts'
 import { parseExactly, simulateArguments } from './simulate.ts'
 
-/** The document that `metallb simulate` prints for these arguments. */
+/** Returns the parsed JSON that `metallb simulate` prints for a golden case's arguments. */
 export async function outcomeOf({ args }: Pick<RuleWorld, 'args'>): Promise<unknown> {
   const { pieces } = await answer(...simulateArguments([...args, '-o', 'json']))
   return parseExactly([...pieces].join(''))
 }
 
 /**
- * `actual` without the keys that `expected` does not speak of, so that a world says nothing of wording and of what it
- * is not about. Lists are kept whole: one item more is one too many.
+ * Returns `actual` reduced recursively to the keys that `expected` has, so that a golden case does not depend on
+ * message wording or unrelated fields. Arrays keep their length, so an extra item still fails the comparison.
  */
 export function partOf(actual: unknown, expected: unknown): unknown {
   if (Array.isArray(actual) && Array.isArray(expected)) return actual.map((item, at) => partOf(item, expected[at]))
@@ -22,7 +22,9 @@ export function partOf(actual: unknown, expected: unknown): unknown {
   return Object.fromEntries(kept.map(([key, value]) => [key, partOf(value, expected[key])]))
 }
 
-/** Whether a world comes out as it should. A bug that an assertion stops is not what was expected, either. */
+/**
+ * Reports whether a golden case produces its expected result. A thrown error, such as a failed assertion, is a failure.
+ */
 export async function comesOut(world: RuleWorld): Promise<boolean> {
   try {
     return isDeepStrictEqual(partOf(await outcomeOf(world), world.expected), world.expected)

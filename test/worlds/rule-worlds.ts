@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The worlds that show rules. `by-rule/<name>.yaml` holds the manifests, `<name>.then.yaml` those of a second step, and
- * `<name>.json` what `simulate` says of them, as far as the world is about it. Comments in the first file say the rest:
- * `# rules: <id> <id>…` and `# arguments: <further arguments of simulate>`; both may go on in a second such line.
+ * Loads the golden cases that cover the behaviour rules. `by-rule/<name>.yaml` holds the manifests, `<name>.then.yaml`
+ * those of an optional second step, and `<name>.json` the relevant subset of the output of `simulate`. Comments in the
+ * first file add metadata: `# rules: <id> <id>…` and `# arguments: <further arguments of simulate>`. Both may be
+ * repeated to continue on another line.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,20 +13,20 @@ const FOLDER = join(import.meta.dirname, 'by-rule')
 
 export type RuleWorld = Readonly<{
   name: string
-  /** Ids of the rules that it shows. */
+  /** IDs of the behaviour rules that the golden case covers. */
   rules: readonly string[]
-  /** What follows `simulate`. */
+  /** Command-line arguments of `metallb simulate`. */
   args: readonly string[]
   expected: unknown
 }>
 
-/** Names of all worlds. */
+/** Returns the sorted names of all golden cases in by-rule/. */
 export function worldNames(): string[] {
   const names = readdirSync(FOLDER).filter((name) => name.endsWith('.json'))
   return names.map((name) => name.slice(0, -'.json'.length)).toSorted()
 }
 
-/** Reads one world; its manifests are left to `simulate`. */
+/** Reads the metadata and the expected output of one golden case. Its manifests are parsed later by `simulate`. */
 export function readWorld(name: string): RuleWorld {
   const path = join(FOLDER, `${name}.yaml`)
   const second = join(FOLDER, `${name}.then.yaml`)

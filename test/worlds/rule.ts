@@ -1,15 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a rule is here: one promise to the user, and the smallest change to the code that would break it. */
+/**
+ * Defines a behaviour rule for mutation testing: one user-visible guarantee, and the smallest source change that would
+ * break it.
+ */
 
-/** `find` stands exactly once in `file` (a path from the root of the checkout). */
+/**
+ * A source mutation that replaces `find` with `replace`. `find` must occur exactly once in `file`, a path relative to
+ * the repository root.
+ */
 export type Mutant = Readonly<{ file: string; find: string; replace: string }>
 
-/** `id` is the area and a few words; worlds name the rules that they show by it. */
+/**
+ * A user-visible guarantee and the mutant that breaks it. Golden cases refer to it by `id`, which is the area followed
+ * by a short name.
+ */
 export type Rule = Readonly<{ id: string; says: string; mutant: Mutant }>
 
 type Row = readonly [id: string, says: string, find: string, replace: string]
 
-/** The rules of one area whose mutants are all in one file: rows of `id` (without the area), says, find, replace. */
+/**
+ * Builds the behaviour rules of one area whose mutants are all in one source file. Each row has the ID without the area
+ * prefix, the description, and the search and replacement texts.
+ */
 export function rulesIn(area: string, file: string, rows: readonly Row[]): Rule[] {
   return rows.map(([id, says, find, replace]) => ({ id: `${area}-${id}`, says, mutant: { file, find, replace } }))
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which addresses a Service gets, and with whom it may share them. */
+/** Behaviour rules and mutants for address allocation and address sharing. */
 import { rulesIn } from './rule.ts'
 
 const AREA = 'allocation'
@@ -8,22 +8,27 @@ export const ALLOCATION_RULES = [
   ...rulesIn(`${AREA}-family`, 'src/ipam/family.ts', [
     [
       'two-of-one',
-      'two cluster IPs of one family make no family',
+      'a Service with two cluster IPs of the same family has no valid IP family',
       "return one === two ? null : 'dual'",
       "return one === two ? one : 'dual'",
     ],
-    ['order', 'addresses given together are IPv4 first', "['ipv4', 'ipv6'] : [stack]", "['ipv6', 'ipv4'] : [stack]"],
+    [
+      'order',
+      'dual-stack addresses are assigned in the order IPv4, IPv6',
+      "['ipv4', 'ipv6'] : [stack]",
+      "['ipv6', 'ipv4'] : [stack]",
+    ],
   ]),
   ...rulesIn(`${AREA}-request`, 'src/ipam/request.ts', [
     [
       'three',
-      'no more than two addresses are requested',
+      'a Service may request at most two addresses',
       'if (ips.length > 2) {',
       'if (ips.length > 2) return { ok: true, ips }\n  if (false) {',
     ],
     [
       'one-family',
-      'two requested addresses are of both families',
+      'two requested addresses must be of different families',
       'if (stackOf(ips.map(({ family }) => family)) === null) {',
       'if (false) {',
     ],
@@ -31,13 +36,13 @@ export const ALLOCATION_RULES = [
   ...rulesIn(`${AREA}-requested`, 'src/ipam/admit.ts', [
     [
       'family',
-      'requested addresses must be of the families of the cluster IPs',
+      'requested addresses must match the families of the cluster IPs',
       'if (stack !== null && stackOf(ips.map(({ family }) => family)) !== stack)',
       'if (false)',
     ],
     [
       'pool-agrees',
-      'a requested pool and requested addresses must fit',
+      'requested addresses must belong to the requested pool',
       "if (pool !== '' && !ledger.means(pool, bid.pool))",
       'if (false)',
     ],
@@ -45,73 +50,73 @@ export const ALLOCATION_RULES = [
   ...rulesIn(AREA, 'src/ipam/allocate.ts', [
     [
       'exactly-requested',
-      'requested addresses are given, and no others',
+      'a Service that requests addresses gets exactly those',
       'if (wanted.ips.length > 0) return allocateExactly(ledger, request, wanted.ips)',
       '',
     ],
     [
       'unknown-pool',
-      'a pool that does not exist is not replaced by another',
+      'a request for an unknown pool does not fall back to another pool',
       'if (!pool) return no(unknownPool(request.pool, namesOf(ledger.pools)))',
       'if (!pool) return allocateAutomatically(ledger, request)',
     ],
     [
       'pool-by-name-pinned',
-      'a requested pool must be for the Service',
+      "a requested pool's serviceAllocation must match the Service",
       'if (mismatch !== null) return no(poolNotForService(pool.name, mismatch))',
       '',
     ],
     [
       'pool-by-name-manual',
-      'a requested pool may have autoAssign off',
+      'a pool with autoAssign false can be requested by name',
       'if (mismatch !== null) return no(poolNotForService(pool.name, mismatch))',
       'if (mismatch !== null || !pool.autoAssign) return no(poolNotForService(pool.name, "is manual"))',
     ],
     [
       'pool-by-name-full',
-      'a requested pool that is full is not replaced by another',
+      'a request for an exhausted pool does not fall back to another pool',
       '?? whyNothingFree(ledger, request, pools)',
       '?? allocateAutomatically(ledger, request)',
     ],
     [
       'dual-from-one-pool',
-      'RequireDualStack takes both addresses from one pool or none',
+      'RequireDualStack gets both addresses from one pool, or none',
       "(fallback && service.ipFamilyPolicy === 'PreferDualStack' ?",
       '(fallback ?',
     ],
     [
       'single-stack-with-two',
-      'SingleStack with cluster IPs of both families is refused',
+      'SingleStack with cluster IPs of both families is rejected',
       "if (stack === 'dual' && service.ipFamilyPolicy === 'SingleStack') return no(singleStackWithTwo())",
       '',
     ],
     [
       'prefer-both',
-      'PreferDualStack goes past a pool with one family to one with both',
+      'PreferDualStack prefers a dual-stack pool over an earlier single-family pool',
       'if (ips.length === families.length) {',
       'if (ips.length > 0) {',
     ],
     [
       'prefer-primary',
-      'PreferDualStack without a pool of both takes the primary family',
+      'PreferDualStack gets the primary family if no pool has both',
       'const primary = primaryOf(service.ipFamilies)',
       'const primary = primaryOf([])',
     ],
     [
       'prefer-secondary',
-      'PreferDualStack takes the other family where there is no more',
+      'PreferDualStack gets the secondary family if the primary is unavailable',
       'if (ips.length > 0 && better)',
       'if (ips[0]?.family === primary && better)',
     ],
     [
       'prefer-with-one-family',
-      'PreferDualStack with cluster IPs of one family gets that one',
+      'PreferDualStack with cluster IPs of one family gets only that family',
       'stack === null ? [] : familiesOf(stack)\n  const primary',
       "familiesOf(service.ipFamilyPolicy === 'PreferDualStack' ? 'dual' : (stack ?? 'ipv4'))\n  const primary",
     ],
     [
       'pinned-searched-first',
-      'a pinned pool with one family goes before a common one with both',
+      'a single-family pool with a matching serviceAllocation is preferred over an unrestricted dual-stack pool',
       'const groups = automaticGroups(ledger.pools, request.service)',
       'const groups = [automaticGroups(ledger.pools, request.service).flat()]',
     ],
@@ -119,7 +124,7 @@ export const ALLOCATION_RULES = [
   ...rulesIn(AREA, 'src/ipam/reasons.ts', [
     [
       'pool-lacks-family',
-      'a pool without the family is told apart from a full one',
+      'a pool without the required family is reported differently from an exhausted pool',
       'if (suitable.length === 0) return no(poolLacksFamily(namesOf(pools), stack))',
       '',
     ],
@@ -127,62 +132,67 @@ export const ALLOCATION_RULES = [
   ...rulesIn(`${AREA}-pools`, 'src/ipam/pools.ts', [
     [
       'manual-skipped',
-      'a pool with autoAssign off gives nothing unasked',
+      'a pool with autoAssign false is not used automatically',
       'autoAssign && !allocation)]',
       '!allocation)]',
     ],
     [
       'manual-pinned-skipped',
-      'nor does a pinned one',
+      'a pool with autoAssign false is not used automatically even if its serviceAllocation matches',
       'if (!autoAssign || !allocation) return false',
       'if (!allocation) return false',
     ],
     [
       'pinned-to-others-skipped',
-      'a pool pinned to others is not for everybody',
+      'a pool whose serviceAllocation does not match the Service is not used',
       'autoAssign && !allocation)]',
       'autoAssign)]',
     ],
     [
       'pinned-first',
-      'pinned pools come before common ones, whatever their names',
+      'pools with a matching serviceAllocation are preferred over unrestricted pools, regardless of name',
       'return [pinned, pools.filter(({ autoAssign, allocation }) => autoAssign && !allocation)]',
       'return [pools.filter(({ autoAssign, allocation }) => autoAssign && !allocation), pinned]',
     ],
-    ['priority-ascending', 'a lower priority number comes first', 'rank(a) - rank(b)', 'rank(b) - rank(a)'],
+    [
+      'priority-ascending',
+      'a pool with a lower priority number is preferred',
+      'rank(a) - rank(b)',
+      'rank(b) - rank(a)',
+    ],
     [
       'priority-zero-last',
-      'priority 0 comes last',
+      'a pool with priority 0 is used last',
       'return priority > 0 ? priority : Number.MAX_SAFE_INTEGER',
       'return priority',
     ],
     [
       'namespaces',
-      'pinned namespaces keep others out',
+      'serviceAllocation.namespaces excludes Services of other namespaces',
       'if (namespaces.size > 0 && !namespaces.has(service.namespace)) {',
       'if (false) {',
     ],
     [
       'selectors',
-      'pinned labels keep others out, also in the right namespace',
+      'serviceAllocation.serviceSelectors excludes non-matching Services, even in an allowed namespace',
       'if (serviceSelectors.length === 0) return null',
       'if (serviceSelectors.length >= 0) return null',
     ],
     [
       'one-selector-is-enough',
-      'of several serviceSelectors one is enough',
+      "a Service needs to match only one of a pool's serviceSelectors",
       'if (serviceSelectors.some(',
       'if (serviceSelectors.every(',
     ],
     [
       'no-labels-needed',
-      'without serviceSelectors the namespace is enough',
+      'a pool without serviceSelectors matches a Service by namespace alone',
       'if (serviceSelectors.length === 0) return null',
       '',
     ],
     [
       'selects-nothing',
-      'an allocation that selects nothing gives nothing unasked',
+      'a pool whose serviceAllocation selects nothing is not used automatically',
       '(allocation.namespaces.size > 0 || allocation.serviceSelectors.length > 0) && mismatchOf',
       'mismatchOf',
     ],
@@ -190,19 +200,19 @@ export const ALLOCATION_RULES = [
   ...rulesIn(`${AREA}-pools`, 'src/model/parse-pool.ts', [
     [
       'namespace-labels',
-      'namespaceSelectors add the namespaces that they match',
+      "a pool's namespaceSelectors allow the namespaces that they match",
       '[...names, ...selected.map(([name]) => name)]',
       'names',
     ],
     [
       'namespace-names',
-      'names of namespaces count beside namespaceSelectors',
+      "a pool's namespaces apply in addition to its namespaceSelectors",
       '[...names, ...selected.map(([name]) => name)]',
       'selected.map(([name]) => name)',
     ],
     [
       'priority-only',
-      'an allocation without conditions is for every Service, before common pools',
+      'a serviceAllocation with only a priority matches every Service and precedes unrestricted pools',
       'unconditional ? [EVERYTHING] : serviceSelectors',
       'serviceSelectors',
     ],
@@ -210,25 +220,25 @@ export const ALLOCATION_RULES = [
   ...rulesIn(`${AREA}-scan`, 'src/ipam/ranges.ts', [
     [
       'order-of-spec',
-      'entries of a pool are used in the order in which they stand',
+      'the address ranges of a pool are used in the order of its spec',
       '.filter((range) => range.family === family))',
       '.filter((range) => range.family === family).toSorted((a, b) => (a.first < b.first ? -1 : 1)))',
     ],
     [
       'network-address-used',
-      'the first and the last address of a prefix are used',
+      'the first and the last address of a prefix are assignable',
       "this.#skipsBuggy = pool.avoidBuggyIps && family === 'ipv4'",
       "this.#skipsBuggy = family === 'ipv4'",
     ],
     [
       'buggy-skipped',
-      'avoidBuggyIPs skips .0 and .255',
+      'avoidBuggyIPs skips addresses that end in .0 and .255',
       "this.#skipsBuggy = pool.avoidBuggyIps && family === 'ipv4'",
       'this.#skipsBuggy = false',
     ],
     [
       'buggy-is-ipv4',
-      'avoidBuggyIPs is about IPv4 only',
+      'avoidBuggyIPs applies only to IPv4',
       "return family === 'ipv4' && (octet === 0n || octet === 255n)",
       'return octet === 0n || octet === 255n',
     ],
@@ -240,13 +250,13 @@ export const ALLOCATION_RULES = [
     ],
     [
       'capacity-unbounded',
-      'an IPv6 prefix of 62 host bits or more counts as unbounded',
+      'an IPv6 prefix with 62 or more host bits has unbounded capacity',
       'return widest >= UNBOUNDED_HOST_BITS ? UNBOUNDED : high - low + 1n',
       'return high - low + 1n',
     ],
     [
       'capacity-fits-counter',
-      'several of them count as unbounded, too',
+      'the capacity of several unbounded prefixes is capped at the unbounded value',
       'return sum < UNBOUNDED ? sum : UNBOUNDED',
       'return sum',
     ],
@@ -255,25 +265,25 @@ export const ALLOCATION_RULES = [
     ['all-in-pool', 'every requested address must be in a pool', 'if (!pool || homeless.length > 0)', 'if (!pool)'],
     [
       'all-in-one-pool',
-      'requested addresses must be in one pool',
+      'all requested addresses must be in the same pool',
       'if (pools.some((other) => other !== pool)) {',
       'if (false) {',
     ],
     [
       'buggy-not-given',
-      'an address that avoidBuggyIPs skips is not given to who asks for it, either',
+      'an address that avoidBuggyIPs skips is not assigned even on request',
       'pool.avoidBuggyIps ? ips.find(isBuggy) : undefined',
       'undefined',
     ],
     [
       'requested-from-pinned',
-      'a requested address must be of a pool that is for the Service',
+      'a requested address must be in a pool whose serviceAllocation matches the Service',
       'const mismatch = mismatchOf(pool, service, isHolder)',
       'const mismatch = null',
     ],
     [
       'requested-from-manual',
-      'a requested address may be of a pool with autoAssign off',
+      'a requested address may be in a pool with autoAssign false',
       'const mismatch = mismatchOf(pool, service, isHolder)',
       "const mismatch = pool.autoAssign ? mismatchOf(pool, service) : 'is manual'",
     ],
@@ -281,45 +291,55 @@ export const ALLOCATION_RULES = [
   ...rulesIn(`${AREA}-sharing`, 'src/ipam/sharing.ts', [
     [
       'same-key',
-      'two Services share an address only under one key',
+      'two Services share an address only if they have the same sharing key',
       "if (terms.key === '' || terms.key !== theirs.key)",
       "if (terms.key === '')",
     ],
-    ['empty-key', 'an empty key shares with nobody', "key: sharingKey === '' ? '' : JSON", 'key: JSON'],
+    [
+      'empty-key',
+      'a Service with an empty sharing key does not share its address',
+      "key: sharingKey === '' ? '' : JSON",
+      'key: JSON',
+    ],
     [
       'local-same-pods',
-      'with externalTrafficPolicy Local they must select the same Pods',
+      'Services with externalTrafficPolicy Local share an address only if they select the same Pods',
       "service.externalTrafficPolicy === 'Local' ? canonical(service.podSelector) : ''",
       "''",
     ],
     [
       'cluster-any-pods',
-      'with externalTrafficPolicy Cluster they may select different Pods',
+      'Services with externalTrafficPolicy Cluster may share an address while selecting different Pods',
       "service.externalTrafficPolicy === 'Local' ? canonical(service.podSelector) : ''",
       'canonical(service.podSelector)',
     ],
     [
       'local-without-selector',
-      'Cluster and Local share where the Local one selects nothing',
+      'a Cluster Service can share an address with a Local Service that has no selector',
       "'Local' ? canonical(service.podSelector) : ''",
       "'Local' ? `local ${canonical(service.podSelector)}` : ''",
     ],
     [
       'selector-order',
-      'the order of labels in a Pod selector does not matter',
+      'the order of labels in a Pod selector does not affect address sharing',
       '.toSorted()\n    .map((key)',
       '.map((key)',
     ],
     [
       'port-free',
-      'no port of a shared address is given twice',
+      'Services that share an address must not use the same port',
       'if (user !== undefined && !ignored.includes(user))',
       'if (false)',
     ],
-    ['protocol-apart', 'one port number of two protocols is two ports', '`${protocol}/${port}`', 'String(port)'],
+    [
+      'protocol-apart',
+      'the same port number with different protocols does not prevent address sharing',
+      '`${protocol}/${port}`',
+      'String(port)',
+    ],
     [
       'across-namespaces',
-      'Services of different namespaces may share',
+      'Services in different namespaces may share an address',
       'JSON.stringify([sharingKey, backendKey])',
       'JSON.stringify([service.namespace, sharingKey, backendKey])',
     ],
@@ -327,7 +347,7 @@ export const ALLOCATION_RULES = [
   ...rulesIn(`${AREA}-sharing`, 'src/ipam/ledger.ts', [
     [
       'own-key-changes',
-      'the only user of an address may change its key, and shares under the new one',
+      'the only Service on an address may change its sharing key and then shares under the new key',
       '[ips, terms], [bid.ips, bid.terms]',
       '[ips, terms.ports], [bid.ips, bid.terms.ports]',
     ],
@@ -335,19 +355,19 @@ export const ALLOCATION_RULES = [
   ...rulesIn(`${AREA}-sharing`, 'src/ipam/room.ts', [
     [
       'first-shared',
-      'of what may be shared and what is free, the first address in order is given',
+      'a Service with a sharing key gets the first address that is either shareable or free',
       'isOpen && (free === null || shared < free) ? shared : (free ??',
       '(free ?? shared ??',
     ],
     [
       'counted-once',
-      'a shared address counts as one in use',
+      "a shared address is counted once in the pool's usage",
       'return this.#assigned',
       'return BigInt([...this.#usages.values()].reduce((sum, { users }) => sum + users, 0))',
     ],
     [
       'deleted-frees',
-      'the address of a deleted Service goes to one that waits',
+      'the address of a deleted Service is assigned to a waiting Service',
       'this.#free.giveBack(position)',
       'void bits',
     ],

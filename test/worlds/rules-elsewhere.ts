@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Rules about allocation, announcements and configuration that no set of manifests can show, because they are about time,
- * packets, sessions or requests. With rules.ts this list is complete: a rule is in exactly one of the two.
+ * Behaviour rules for allocation, announcement and configuration that no golden case can cover, because they involve
+ * time, packets, sessions or requests. Every rule is listed either here or in rules.ts, never in both.
  */
 
 type Elsewhere = Readonly<{ id: string; says: string; why: string }>
 
-const TIME = 'simulate has no clock: it says what is so in the end'
-const WIRE = 'simulate sends and receives nothing'
-const REQUEST = 'simulate answers for whole states, not for single requests to a webhook'
-const WRITES = 'simulate writes to no cluster'
+const TIME = 'simulate has no clock and reports only the final state'
+const WIRE = 'simulate sends and receives no packets'
+const REQUEST = 'simulate evaluates complete states, not individual admission requests'
+const WRITES = 'simulate does not write to a cluster'
 
 function because(why: string, rules: Readonly<Record<string, string>>): Elsewhere[] {
   return Object.entries(rules).map(([id, says]) => ({ id, says, why }))
@@ -17,55 +17,56 @@ function because(why: string, rules: Readonly<Record<string, string>>): Elsewher
 
 export const ELSEWHERE: readonly Elsewhere[] = [
   ...because(TIME, {
-    'controller-retry-backoff': 'an error is tried again after 5 ms, doubled up to 1000 s',
-    'controller-refused-waits': 'a refused Service is looked at when room is freed, not by a timer',
-    'controller-gated-start': 'Services wait until the first full pass has succeeded',
-    'layer2-rescan': 'interfaces are looked at every 10 s',
-    'bgp-no-debounce': 'from event to UPDATE is one turn of the loop',
-    'ext-health-rise-fall': 'a health check passes after 2 good probes and fails after 3 bad ones',
-    'ext-announced-condition': 'Announced turns False 10 s after nobody announces',
-    'ext-watch-interval': 'speakers watch each other every 100 ms',
+    'controller-retry-backoff': 'a failed reconcile is retried with exponential backoff from 5 ms to 1000 s',
+    'controller-refused-waits':
+      'a Service whose allocation failed is requeued when an address is freed, not by a timer',
+    'controller-gated-start': 'Services are not reconciled individually until the first full sync has succeeded',
+    'layer2-rescan': 'interfaces are rescanned every 10 s',
+    'bgp-no-debounce': 'an UPDATE is sent within one event-loop tick of the change',
+    'ext-health-rise-fall': 'a health check passes after 2 successful probes and fails after 3 failed ones',
+    'ext-announced-condition': 'the Announced condition turns False 10 s after the last node stops announcing',
+    'ext-watch-interval': 'speakers exchange BFD packets every 100 ms',
   }),
   ...because(WIRE, {
-    'layer2-arp-reply': 'which ARP requests are answered, and with what',
-    'layer2-ndp-reply': 'which neighbor solicitations are answered, and with what',
-    'layer2-ndp-groups': 'solicited-node groups are joined and left with the addresses',
-    'layer2-gratuitous': 'a new owner says so in a burst of gratuitous frames',
-    'layer2-interface-excluded': 'interfaces that a file excludes, bridge ports and NOARP ones have no responder',
-    'layer2-members': 'who is alive is told by memberlist; simulate is told by --speakers',
-    'bgp-open': 'what stands in OPEN, and which OPEN of a peer is refused',
-    'bgp-hold-timer': 'a session ends when the hold timer expires',
-    'bgp-next-hop': 'the next hop is the address of the session',
-    'bgp-local-pref-internal': 'LOCAL_PREF goes to internal peers only; unset it is 100',
-    'bgp-session-kept': 'a change of routes resets no session, one of a peer only its own',
-    'bgp-withdraw': 'a prefix stays until the last Service that has it goes',
-    'bgp-md5': 'the password signs the TCP segments of the session',
-    'ext-graceful-restart': 'routes survive a restart of the speaker',
-    'ext-source-address-missing': 'a node without the sourceAddress does not dial, which is no error',
-    'ext-passive': 'a passive peer is waited for',
-    'ext-ttl-255': 'packets leave with TTL 255, and ttlSecurityHops bounds what comes',
-    'ext-strict-start': 'with strictStart BGP waits for BFD',
-    'ext-drain': 'on SIGTERM routes are withdrawn before the end',
+    'layer2-arp-reply': 'ARP requests for announced addresses get the correct replies',
+    'layer2-ndp-reply': 'neighbor solicitations for announced addresses get the correct advertisements',
+    'layer2-ndp-groups': 'solicited-node multicast groups are joined and left with their addresses',
+    'layer2-gratuitous': 'a new owner sends a burst of gratuitous ARP or NDP frames',
+    'layer2-interface-excluded': 'excluded interfaces, bridge ports and NOARP interfaces have no responder',
+    'layer2-members': 'memberlist determines the live speakers, whereas simulate uses --speakers',
+    'bgp-open': 'the OPEN has the correct contents, and an invalid OPEN from a peer is rejected',
+    'bgp-hold-timer': 'a session closes when the hold timer expires',
+    'bgp-next-hop': 'the next hop is the local address of the session',
+    'bgp-local-pref-internal': 'LOCAL_PREF is sent only to iBGP peers and defaults to 100',
+    'bgp-session-kept': "a route change resets no session, and a peer change resets only that peer's session",
+    'bgp-withdraw': 'a prefix is withdrawn only when no Service uses it any more',
+    'bgp-md5': "the password signs the session's TCP segments with MD5",
+    'ext-graceful-restart': 'routes survive a graceful restart of the speaker',
+    'ext-source-address-missing': 'a node without the sourceAddress does not dial and reports no error',
+    'ext-passive': 'a passive peer is never dialled',
+    'ext-ttl-255': 'packets are sent with TTL 255, and ttlSecurityHops sets the minimum incoming TTL',
+    'ext-strict-start': 'with strictStart, BGP waits for BFD',
+    'ext-drain': 'on SIGTERM, routes are withdrawn before the speaker exits',
   }),
   ...because(REQUEST, {
-    'webhook-namespace': 'an object is created in the namespace of the controller only',
-    'webhook-transient': 'a reference to what is not there yet is admitted',
-    'webhook-bfd-delete': 'a BFDProfile in use is not deleted',
+    'webhook-namespace': "objects can be created only in the controller's namespace",
+    'webhook-transient': 'a reference to an object that does not exist yet is admitted',
+    'webhook-bfd-delete': 'a BFDProfile that is in use cannot be deleted',
     'webhook-disable-mp': 'disableMP is admitted with a warning',
-    'webhook-conversion': 'peers are converted between their versions without loss',
+    'webhook-conversion': 'BGPPeers are converted between API versions without loss',
   }),
   ...because(WRITES, {
     'controller-write-changed': 'a Service is written only when it changes',
-    'controller-annotation-pool': 'the pool used is written as an annotation',
-    'controller-pool-status': 'counters are written to the status of pools',
-    'controller-stale-gauge': 'a metric says that the configuration in use is stale',
-    'controller-condition': 'ConfigurationState says what is wrong',
-    'ext-address-condition': 'AddressAssigned is written with the address',
-    'ext-failure-metric': 'failures count again every minute',
-    'layer2-status-object': 'ServiceL2Status names the node',
+    'controller-annotation-pool': 'the allocated pool is recorded in an annotation',
+    'controller-pool-status': 'usage counters are written to the pool status',
+    'controller-stale-gauge': 'a metric reports that the configuration in use is stale',
+    'controller-condition': 'ConfigurationState reports configuration errors',
+    'ext-address-condition': 'the AddressAssigned condition is written together with the address',
+    'ext-failure-metric': 'persistent allocation failures are counted again every minute',
+    'layer2-status-object': 'ServiceL2Status names the announcing node',
     'bgp-status-object': 'ServiceBGPStatus names the peers',
     'speaker-events':
-      'nodeAssigned and announceFailed are events of the speakers; simulate shows those of the controller',
-    'ext-lease': 'of several controllers one allocates',
+      "the speakers emit nodeAssigned and announceFailed, whereas simulate shows only the controller's events",
+    'ext-lease': 'only the leader among several controllers allocates',
   }),
 ]

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Where more is done than MetalLB does, or otherwise, on purpose. */
+/** Behaviour rules and mutants for deliberate extensions of, and deviations from, MetalLB. */
 import { rulesIn } from './rule.ts'
 
 const AREA = 'ext'
@@ -8,13 +8,13 @@ export const EXTENSION_RULES = [
   ...rulesIn(AREA, 'src/model/service.ts', [
     [
       'class-prefix',
-      'without a class asked for, every class under metallb.io/ is ours',
+      'without --lb-class, every class with the prefix metallb.io/ is handled',
       'return loadBalancerClass === null || loadBalancerClass.startsWith(PREFIX)',
       'return loadBalancerClass === null',
     ],
     [
       'class-listed',
-      'a Service of another class is announced only if its pool lists the class',
+      'a Service of another class is announced only if its pool lists the class in announceClasses',
       'pool?.announceClasses.includes(service.loadBalancerClass ?? NO_CLASS)',
       'pool !== undefined',
     ],
@@ -22,21 +22,26 @@ export const EXTENSION_RULES = [
   ...rulesIn(AREA, 'src/ipam/allocator.ts', [
     [
       'reserved',
-      'the address of a Service of another class is given to nobody else',
+      'the address of a Service of another class is not assigned to any other Service',
       'this.ledger.reserveForeign(service.key, addressesOf(service))',
       'this.ledger.reserveForeign(service.key, [])',
     ],
   ]),
   ...rulesIn(AREA, 'src/ipam/request.ts', [
-    ['external-allowed', 'externalIPs are a request only if the pool allows it', '?.allowExternalIps', ''],
+    [
+      'external-allowed',
+      'spec.externalIPs is treated as a request only if the pool allows it',
+      '?.allowExternalIps',
+      '',
+    ],
   ]),
   ...rulesIn(AREA, 'src/programs/flags/flag.ts', [
-    ['class-list', 'several classes may be asked for', ".split(',')", ".split(';')"],
+    ['class-list', '--lb-class accepts a comma-separated list', ".split(',')", ".split(';')"],
   ]),
   ...rulesIn(AREA, 'src/ipam/converge.ts', [
     [
       'no-flip-flop',
-      'PreferDualStack with cluster IPs of one family is left with one address',
+      'PreferDualStack with cluster IPs of one family gets no second address',
       "isFree && stack === 'dual' && ",
       'isFree && ',
     ],
@@ -44,7 +49,7 @@ export const EXTENSION_RULES = [
   ...rulesIn(AREA, 'src/ipam/ledger.ts', [
     [
       'ties-by-name',
-      'pools of one priority are used by name',
+      'pools of equal priority are used in order of name',
       'pools.toSorted((a, b) => (a.name < b.name ? -1 : 1))',
       'pools.toSorted((a, b) => (a.name < b.name ? 1 : -1))',
     ],

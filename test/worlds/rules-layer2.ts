@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which node answers on Layer 2, and on which interfaces. */
+/** Behaviour rules and mutants for the Layer 2 election and the choice of interfaces. */
 import { rulesIn } from './rule.ts'
 
 const AREA = 'l2'
@@ -8,55 +8,55 @@ export const LAYER2_RULES = [
   ...rulesIn(AREA, 'src/plan/l2.ts', [
     [
       'endpoint-needed',
-      'nobody answers for a Service without an endpoint that can serve',
+      'a Service without a serving endpoint is not announced',
       'if (!endpoints.some(({ canServe }) => canServe)) {',
       'if (false) {',
     ],
     [
       'service-selectors',
-      'an L2Advertisement is for the Services that its serviceSelectors match',
+      'an L2Advertisement applies only to Services that match its serviceSelectors',
       'matchesAny(ad.serviceSelectors, service.labels),',
       'true,',
     ],
     [
       'shared-with-selectors',
-      'a Service that shares is not announced by an L2Advertisement with serviceSelectors',
+      'a Service with allow-shared-ip is not announced by an L2Advertisement with serviceSelectors',
       "if (selective && hasAnnotation(service, 'allow-shared-ip')) {",
       'if (false) {',
     ],
     [
       'shared-whatever-value',
-      'for that the annotation counts under either prefix and with any value',
+      'allow-shared-ip conflicts with serviceSelectors under either annotation prefix and with any value',
       "hasAnnotation(service, 'allow-shared-ip')",
       "service.annotations['metallb.io/allow-shared-ip']",
     ],
     [
       'unselected-node',
-      'a node that no L2Advertisement selects is told apart from one that lost',
+      'a node that no L2Advertisement selects has a different skip reason from one that lost the election',
       "'notOwner' : 'noMatchingAdvertisement'",
       "'notOwner' : 'notOwner'",
     ],
     [
       'interfaces-all',
-      'one L2Advertisement without interfaces opens all of them',
+      'one L2Advertisement without interfaces enables all interfaces',
       "if (ads.some(({ interfaces }) => interfaces.length === 0)) return 'all'",
       '',
     ],
     [
       'interfaces-union',
-      'the interfaces of several L2Advertisements are taken together',
+      'the interfaces of several L2Advertisements are merged',
       'ads.flatMap(({ interfaces }) => interfaces)',
       '(ads[0]?.interfaces ?? [])',
     ],
     [
       'interfaces-of-own',
-      'only L2Advertisements that select the node have a say in its interfaces',
+      'only L2Advertisements that select a node determine its interfaces',
       'interfacesOf(ads.filter(({ nodes }) => node !== null && nodes.has(node)))',
       'interfacesOf(ads)',
     ],
     [
       'all-addresses',
-      'one node answers for all addresses of a Service',
+      'one node announces all addresses of a Service',
       '{ node, claims: ips.map(',
       '{ node, claims: ips.slice(0, 1).map(',
     ],
@@ -64,74 +64,79 @@ export const LAYER2_RULES = [
   ...rulesIn(AREA, 'src/plan/eligibility.ts', [
     [
       'network-unavailable',
-      'a node with the condition NetworkUnavailable is no candidate',
+      'a node with the condition NetworkUnavailable is not a candidate',
       'if (state?.networkUnavailable)',
       'if (false)',
     ],
     [
       'out-of-service',
-      'nor is one that is not ready and has the taint out-of-service',
+      'a node that is not ready and has the out-of-service taint is not a candidate',
       'if (state?.outOfService && !world.hasLegacySpeaker)',
       'if (false)',
     ],
     [
       'in-network',
-      'a node without an address in the network of the address is no candidate where another one has one',
+      "a node outside the address's subnet is not a candidate if another node is inside it",
       'isInNetwork?.(node) === false',
       'false',
     ],
-    ['none-in-network', 'where no node has one, all are candidates', 'let fewest = Infinity', 'let fewest = 0'],
+    [
+      'none-in-network',
+      "all nodes are candidates if none is in the address's subnet",
+      'let fewest = Infinity',
+      'let fewest = 0',
+    ],
     [
       'excluded',
-      'nor is one with the label that excludes it from load balancers',
+      'a node with the exclude-from-external-load-balancers label is not a candidate',
       'if (state?.excluded && !world.ignoreExcludeLabel) {',
       'if (false) {',
     ],
     [
       'excluded-ignored',
-      'unless that label is to be ignored',
+      'a node with the exclude label is a candidate under --ignore-exclude-lb',
       'if (state?.excluded && !world.ignoreExcludeLabel) {',
       'if (state?.excluded) {',
     ],
     [
       'local-node',
-      'externalTrafficPolicy Local: a node without an endpoint is no candidate',
+      'with externalTrafficPolicy Local, a node without an endpoint is not a candidate',
       "if (service.externalTrafficPolicy === 'Cluster')",
       'if (true)',
     ],
     [
       'local-can-serve',
-      'externalTrafficPolicy Local: the endpoint must be able to serve',
+      "with externalTrafficPolicy Local, a candidate's endpoint must be able to serve",
       'if (canServe && nodeName !== null)',
       'if (nodeName !== null)',
     ],
     [
       'ready-first',
-      'externalTrafficPolicy Local: nodes with a ready endpoint come before those with only terminating ones',
+      'with externalTrafficPolicy Local, nodes with a ready endpoint outrank those with only terminating ones',
       '(terminating.has(node) ? 4 : 0)',
       '0',
     ],
     [
       'cluster-anywhere',
-      'externalTrafficPolicy Cluster: it does not matter where endpoints are',
+      'with externalTrafficPolicy Cluster, the location of endpoints does not affect the election',
       "if (service.externalTrafficPolicy === 'Cluster') return { ...from, serving: null, gate }",
       '',
     ],
     [
       'first-address-elects',
-      'the first address of a Service decides who answers for both',
+      'the first address of a dual-stack Service determines the owner of both',
       'return { ok: true, ips, ip: first, pool }',
       'return { ok: true, ips, ip: [...ips.keys()].at(-1) ?? first, pool }',
     ],
     [
       'lacks-interfaces',
-      'a node known to lack all interfaces that are named is no candidate',
+      'a node that is known to have none of the advertised interfaces is not a candidate',
       'if (!protocols.some((protocol) => canAnswer(node, protocol, qualification))) {',
       'if (false) {',
     ],
     [
       'interfaces-unknown',
-      'a node whose interfaces are not known is taken to have them',
+      'a node whose interfaces are unknown is assumed to have the advertised ones',
       'known === undefined ||',
       'known !== undefined &&',
     ],
@@ -145,26 +150,31 @@ export const LAYER2_RULES = [
     ],
   ]),
   ...rulesIn(AREA, 'src/plan/election.ts', [
-    ['score-first', 'preferred nodes come before all others', 'score += scores.get(node) ?? 0', 'score += 0'],
+    ['score-first', 'preferred nodes outrank all other candidates', 'score += scores.get(node) ?? 0', 'score += 0'],
     [
       'scores-add-up',
-      'scores of several L2Advertisements add up',
+      'the preference scores of several L2Advertisements are summed',
       'score += scores.get(node) ?? 0',
       'score = scores.get(node) ?? score',
     ],
-    ['digest-words', 'among equals the hash of node, #, address decides', '`${node}#${ip}`', '`${ip}#${node}`'],
-    ['digest-ascending', 'the lowest hash wins', 'if (digest < winner.digest)', 'if (digest > winner.digest)'],
+    ['digest-words', 'ties are broken by the hash of "<node>#<address>"', '`${node}#${ip}`', '`${ip}#${node}`'],
+    [
+      'digest-ascending',
+      'the candidate with the lowest hash wins the election',
+      'if (digest < winner.digest)',
+      'if (digest > winner.digest)',
+    ],
   ]),
   ...rulesIn(AREA, 'src/model/parse-l2-advertisement.ts', [
     [
       'score-of-selected',
-      'preferences count for nodes that the same L2Advertisement selects',
+      'preferences apply only to nodes that the same L2Advertisement selects',
       'scores: score(preferences, eligible, nodes),',
       'scores: score(preferences, new Set(nodes.keys()), nodes),',
     ],
     [
       'weights-add-up',
-      'weights of several preferences that match add up',
+      'the weights of several matching preferences are summed',
       'total + (matches(selector, labels) ? weight : 0)',
       'matches(selector, labels) ? weight : total',
     ],
@@ -172,21 +182,16 @@ export const LAYER2_RULES = [
   ...rulesIn(AREA, 'src/model/advertisement.ts', [
     [
       'preferences-stack',
-      'two L2Advertisements that differ only in name count twice where they have preferences',
+      'the preferences of two L2Advertisements that differ only in name are counted twice',
       'advertisement.scores.size > 0 ? advertisement.name : effectOf(advertisement)',
       'effectOf(advertisement)',
     ],
   ]),
   ...rulesIn('endpoint', 'src/model/endpoint.ts', [
-    [
-      'ready-unset',
-      'an endpoint that does not say whether it is ready can serve',
-      "('ready') ?? true",
-      "('ready') ?? false",
-    ],
+    ['ready-unset', 'an endpoint without a ready condition can serve', "('ready') ?? true", "('ready') ?? false"],
     [
       'serving-unready',
-      'an endpoint that serves but is not ready can serve',
+      'an endpoint that is serving but not ready can serve',
       " || (conditions.boolean('serving') ?? false)",
       '',
     ],
@@ -200,13 +205,13 @@ export const LAYER2_RULES = [
   ...rulesIn('node', 'src/model/node.ts', [
     [
       'unavailable-is-true',
-      'the condition NetworkUnavailable counts where it is True',
+      'the condition NetworkUnavailable applies only if its status is True',
       "=== type && one.string('status') === word",
       '=== type',
     ],
     [
       'excluded-any-value',
-      'the excluding label counts whatever its value',
+      'the exclude label applies regardless of its value',
       'excluded: Object.hasOwn(labels, EXCLUDE_LABEL)',
       "excluded: labels[EXCLUDE_LABEL] === 'true'",
     ],
@@ -214,20 +219,20 @@ export const LAYER2_RULES = [
   ...rulesIn('select', 'src/model/select.ts', [
     [
       'nodes',
-      'an advertisement is for the nodes that its nodeSelectors match',
+      'an advertisement applies only to nodes that match its nodeSelectors',
       'if (matchesAny(selectors, labels)) names.add(name)',
       'names.add(name)',
     ],
-    ['pools-by-name', 'pools are selected by name', 'named.has(name) || (selectors', '(selectors'],
+    ['pools-by-name', 'an advertisement selects pools by name', 'named.has(name) || (selectors', '(selectors'],
     [
       'pools-by-label',
-      'and by their labels beside that',
+      'an advertisement selects pools by label in addition to those that it names',
       'named.has(name) || (selectors.length > 0 && matchesAny(selectors, labels))',
       'named.has(name)',
     ],
     [
       'pools-all',
-      'an advertisement that selects no pool is for all',
+      'an advertisement without pool names or selectors applies to all pools',
       'if (names.length === 0 && selectors.length === 0) return pools',
       '',
     ],
@@ -235,28 +240,38 @@ export const LAYER2_RULES = [
   ...rulesIn('selector', 'src/model/selector.ts', [
     [
       'all-requirements',
-      'a selector wants all that it says',
+      'a selector matches only if all its requirements match',
       'selector.requirements.every(',
       'selector.requirements.some(',
     ],
-    ['any-of-several', 'of several selectors one is enough', 'selectors.some((selector)', 'selectors.every((selector)'],
-    ['in', 'In wants one of the values', 'value !== undefined && values.includes(value)', 'value !== undefined'],
+    [
+      'any-of-several',
+      'a list of selectors matches if any of them matches',
+      'selectors.some((selector)',
+      'selectors.every((selector)',
+    ],
+    [
+      'in',
+      'the operator In requires one of the listed values',
+      'value !== undefined && values.includes(value)',
+      'value !== undefined',
+    ],
     [
       'not-in-absent',
-      'NotIn is content with a label that is absent',
+      'the operator NotIn matches an absent label',
       'return value === undefined || !values.includes(value)',
       'return value !== undefined && !values.includes(value)',
     ],
-    ['not-in', 'NotIn wants none of the values', '|| !values.includes(value)', '|| values.length > 0'],
+    ['not-in', 'the operator NotIn rejects the listed values', '|| !values.includes(value)', '|| values.length > 0'],
     [
       'exists',
-      'Exists wants the label with any value',
+      'the operator Exists matches a label with any value',
       "case 'Exists':\n      return value !== undefined",
       "case 'Exists':\n      return value === 'true'",
     ],
     [
       'does-not-exist',
-      'DoesNotExist wants it absent',
+      'the operator DoesNotExist matches only an absent label',
       "case 'DoesNotExist':\n      return value === undefined",
       "case 'DoesNotExist':\n      return value !== undefined",
     ],

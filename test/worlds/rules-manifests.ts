@@ -1,27 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which objects of the manifests count, and what the schema refuses. */
+/** Behaviour rules and mutants for loading manifests: which objects are used, and what the schema rejects. */
 import { rulesIn } from './rule.ts'
 
 export const MANIFEST_RULES = [
   ...rulesIn('manifests', 'src/manifests/inspect.ts', [
     [
       'wrong-namespace',
-      'an object of metallb.io outside the namespace is not dropped in silence',
+      'a metallb.io object in another namespace is reported instead of silently dropped',
       'return { problems: [stranger] }',
       'return {}',
     ],
     [
       'own-namespace',
-      'one that names no namespace is in that of --namespace',
+      'a metallb.io object without a namespace is placed in the one given by --namespace',
       'toObject(item, namespace)',
       "toObject(item, 'metallb-system')",
     ],
   ]),
   ...rulesIn('manifests', 'src/manifests/objects.ts', [
-    ['object-twice', 'an object that stands twice is reported', ', ...duplicates],', '],'],
-    ['object-twice-last', 'and the later one counts', 'occurrences.findLast(', 'occurrences.find('],
+    ['object-twice', 'a duplicate object is reported', ', ...duplicates],', '],'],
+    ['object-twice-last', 'the later of two duplicate objects is used', 'occurrences.findLast(', 'occurrences.find('],
   ]),
   ...rulesIn('schema', 'src/manifests/mismatches.ts', [
-    ['bfd-interval', 'receiveInterval of a BFDProfile is at least 10 ms', 'value >= minimum && ', ''],
+    ['bfd-interval', 'receiveInterval of a BFDProfile must be at least 10 ms', 'value >= minimum && ', ''],
   ]),
 ]

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who comes first where several Services want addresses, and who keeps which when pools change. */
+/**
+ * Behaviour rules and mutants for the order in which Services are allocated, and for which addresses they keep when
+ * pools change.
+ */
 import { rulesIn } from './rule.ts'
 
 const AREA = 'allocation'
@@ -8,39 +11,44 @@ export const ORDER_RULES = [
   ...rulesIn(`${AREA}-order`, 'src/ipam/converge-all.ts', [
     [
       'keepers-first',
-      'who keeps an address is never displaced by one who must move',
+      'a Service that can keep its address is never displaced by one that must move',
       '} else others.push(service)',
       '} else yield [service, converge(ledger, service)]',
     ],
     [
       'sharers-stay-together',
-      'who share an address and change their key together keep it from one that moves',
+      'Services that share an address and change their sharing key together are not displaced by one that moves',
       'const others = yield* keep(turn, leaving)',
       'const others = leaving',
     ],
     [
       'movers-before-new',
-      'who must move chooses before who holds nothing',
+      'a Service that must move is allocated before one that has no address',
       'b.count - a.count',
       'Number(b.count > 1) - Number(a.count > 1)',
     ],
     [
       'second-address-last',
-      'nobody who keeps an address gets a second one before who waits for a first one',
+      'a Service that waits for its first address is served before one that adds a second',
       'if (found.kept && !awaitsChoice && !lacksSecond(request, found.kept)) {',
       'if (found.kept) {',
     ],
     [
       'last-changed-goes',
-      'of two that hold one address and may not share it, the one that changed last has to go',
+      'of two Services that cannot share their address, the one that changed last must move',
       '.toSorted((a, b) => compareVersions(a.version, b.version))',
       '',
     ],
-    ['more-addresses-first', 'who holds more addresses comes first', 'b.count - a.count || ', ''],
-    ['older-first', 'then the older one', 'a.service.createdMs - b.service.createdMs || ', ''],
+    ['more-addresses-first', 'a Service with more addresses is allocated first', 'b.count - a.count || ', ''],
+    [
+      'older-first',
+      'among Services with equally many addresses, the older one is allocated first',
+      'a.service.createdMs - b.service.createdMs || ',
+      '',
+    ],
     [
       'then-by-name',
-      'then by namespace and name',
+      'Services of equal age are allocated in order of namespace and name',
       '(a.service.key < b.service.key ? -1 : 1)',
       '(a.service.key < b.service.key ? 1 : -1)',
     ],
@@ -48,7 +56,7 @@ export const ORDER_RULES = [
   ...rulesIn(`${AREA}-order`, 'src/ipam/converge-all.ts', [
     [
       'first-addresses-first',
-      'nobody gets two new addresses while somebody waits for one that the other could do without',
+      'no Service gets an optional second new address while another waits for its first',
       'if (isRefused) isCrowded = true',
       '',
     ],
@@ -56,13 +64,13 @@ export const ORDER_RULES = [
   ...rulesIn(`${AREA}-change`, 'src/ipam/ledger.ts', [
     [
       'outside-dropped',
-      'addresses outside the new pools are given up',
+      'addresses outside the new pools are released',
       'if (!pool || (pool.avoidBuggyIps && ips.some(isBuggy))) continue',
       '',
     ],
     [
       'renamed-pool',
-      'an address whose pool got another name stays and belongs to that one',
+      'an address is kept and attributed to the new pool when its pool is renamed',
       'lease: { pool: pool.name, ips: lease.ips } })',
       'lease })',
     ],
@@ -70,7 +78,7 @@ export const ORDER_RULES = [
   ...rulesIn(`${AREA}-change`, 'src/ipam/review.ts', [
     [
       'better-pool-moves-nobody',
-      'a pool that turns manual or less preferred takes no address away',
+      'a Service keeps its address when its pool loses autoAssign or priority',
       "const isElsewhere = pool !== '' && !ledger.means(pool, found.bid.pool) // row 9",
       "const isElsewhere = !ledger.pool(found.bid.pool)?.autoAssign || (pool !== '' && !ledger.means(pool, found.bid.pool))",
     ],

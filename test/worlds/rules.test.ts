@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Every rule has a world that shows it, and a mutant of the code that breaks the rule is caught by such a world. */
+/** Checks that every behaviour rule has a golden case, and that this case fails for a mutant that breaks the rule. */
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { Arena, mutate } from './mutants.ts'
@@ -11,10 +11,10 @@ import { ELSEWHERE } from './rules-elsewhere.ts'
 
 const WORLDS = worldNames().map(readWorld)
 const worldsOf = (id: string) => WORLDS.filter(({ rules }) => rules.includes(id)).map(({ name }) => name)
-/** As many as there are cores to count on. */
+/** Number of mutants tested in parallel, equal to the number of CPU cores that can be assumed. */
 const HUNTERS = 2
 
-test('each rule has an id of its own', () => {
+test('every behaviour rule has a unique ID', () => {
   const ids = RULES.map(({ id }) => id)
   assert.deepEqual(
     ids.filter((id, at) => ids.indexOf(id) !== at),
@@ -22,7 +22,7 @@ test('each rule has an id of its own', () => {
   )
 })
 
-test('a rule that nothing here can show is said with the reason, and is no rule that has a world', () => {
+test('every rule that cannot be simulated has a description, a reason and a unique ID', () => {
   const elsewhere = ELSEWHERE.map(({ id }) => id)
   const shown = new Set(RULES.map(({ id }) => id))
   assert.deepEqual(
@@ -35,14 +35,14 @@ test('a rule that nothing here can show is said with the reason, and is no rule 
   )
 })
 
-test('every rule has a world', () => {
+test('every behaviour rule has a golden case', () => {
   assert.deepEqual(
     RULES.map(({ id }) => id).filter((id) => worldsOf(id).length === 0),
     [],
   )
 })
 
-test('worlds show rules that there are', () => {
+test('every golden case refers to at least one rule, and only to existing ones', () => {
   const ids = new Set(RULES.map(({ id }) => id))
   const unknown = WORLDS.flatMap(({ name, rules }) => rules.filter((id) => !ids.has(id)).map((id) => `${name}: ${id}`))
   assert.deepEqual(unknown, [])
@@ -52,7 +52,7 @@ test('worlds show rules that there are', () => {
   )
 })
 
-describe('what comes of a world', () => {
+describe('simulate produces the expected output for the golden case', () => {
   for (const world of WORLDS) {
     test(world.name, async () => {
       assert.deepEqual(partOf(await outcomeOf(world), world.expected), world.expected)
@@ -60,30 +60,30 @@ describe('what comes of a world', () => {
   }
 })
 
-test('a mutant must stand where it says, once', () => {
+test('applyMutant requires the search text to occur exactly once', () => {
   const mutant = { file: 'a.ts', find: 'one', replace: 'two' }
   assert.equal(mutate('this one', mutant), 'this two')
   assert.throws(() => mutate('none at all, none', mutant), /2 times, not once/)
   assert.throws(() => mutate('nothing', mutant), /0 times, not once/)
 })
 
-describe('the hunt', () => {
+describe('MutationSandbox', () => {
   const mutant = { file: 'src/ipam/room.ts', find: 'export class Room {', replace: 'export class Room {' }
 
-  test('does not catch what changes nothing', async () => {
+  test('reports a mutant that changes nothing as surviving', async () => {
     assert.equal(await hunted(mutant), null)
   })
 
-  test('catches what ends in a failed assertion', async () => {
+  test('reports a mutant that triggers an assertion as caught', async () => {
     assert.equal(await hunted({ ...mutant, find: 'this.#free.take(position)', replace: 'void position' }), 'deleted')
   })
 
-  test('takes a mutant that is no program for a mistake in its row', async () => {
+  test('rejects a mutant with a syntax error instead of reporting it as caught', async () => {
     await assert.rejects(hunted({ ...mutant, replace: 'export class {' }), /SyntaxError/)
   })
 })
 
-describe('a world catches the mutant that breaks', { concurrency: HUNTERS }, () => {
+describe('a golden case catches the mutant that breaks the rule', { concurrency: HUNTERS }, () => {
   const idle: Arena[] = []
   before(async () => {
     for (let opened = 0; opened < HUNTERS; opened++) idle.push(await Arena.open())
@@ -93,9 +93,13 @@ describe('a world catches the mutant that breaks', { concurrency: HUNTERS }, () 
   for (const { id, says, mutant } of RULES) {
     test(`${id}: ${says}`, async () => {
       const arena = idle.pop()
-      assert(arena, 'there is an arena for each test that runs at once')
+      assert(arena, 'each concurrent test must have a sandbox')
       try {
-        assert.notEqual(await arena.hunt(mutant, worldsOf(id)), null, `${worldsOf(id).join(', ')} did not notice`)
+        assert.notEqual(
+          await arena.hunt(mutant, worldsOf(id)),
+          null,
+          `the mutant survived the golden cases ${worldsOf(id).join(', ')}`,
+        )
       } finally {
         idle.push(arena)
       }

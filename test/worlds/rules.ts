@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Every rule that manifests can show. */
+/** All behaviour rules that golden cases can cover. */
 import type { Rule } from './rule.ts'
 import { ALLOCATION_RULES } from './rules-allocation.ts'
 import { BGP_RULES } from './rules-bgp.ts'

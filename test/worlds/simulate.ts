@@ -7,12 +7,18 @@ export type Answer = Readonly<{ text: string; status: number }>
 
 type Given = readonly [values: Values<typeof SIMULATE_FLAGS>, args: readonly string[]]
 
-/** What `metallb simulate` gets from its command line. Without variables of this process. */
+/**
+ * Parses a command line of `metallb simulate` into flag values and arguments, ignoring this process's environment
+ * variables.
+ */
 export function simulateArguments(args: readonly string[]): Given {
   return [readFlags(SIMULATE_FLAGS, args, {}, 'PATH...').values, args]
 }
 
-/** What `metallb simulate` prints as JSON, and its exit status; paths are relative to the working directory. */
+/**
+ * Runs `metallb simulate` in-process and returns its JSON output and exit status. Paths are relative to the working
+ * directory.
+ */
 export async function simulated(line: string): Promise<Answer> {
   const { pieces, status } = await answer(
     ...simulateArguments([...line.split(' ').filter((word) => word !== ''), '-o', 'json']),
@@ -20,7 +26,10 @@ export async function simulated(line: string): Promise<Answer> {
   return { text: [...pieces].join(''), status }
 }
 
-/** JSON as a value in which integers beyond a double's reach are their digits. */
+/**
+ * Parses JSON, but keeps the source text of any number that is not a safe integer, so that 64-bit counters compare
+ * exactly.
+ */
 export function parseExactly(text: string): unknown {
   return JSON.parse(text, function (this: unknown, _key: string, value: unknown, ...rest: readonly unknown[]): unknown {
     return typeof value === 'number' && !Number.isSafeInteger(value) ? JSON.stringify(rest[0]) : value

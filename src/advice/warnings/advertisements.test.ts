@@ -8,26 +8,30 @@ const gold = { ipAddressPoolSelectors: [{ matchLabels: { tier: 'gold' } }] }
 const silver = { ipAddressPoolSelectors: [{ matchLabels: { tier: 'silver' } }] }
 
 const POOLS: readonly Case[] = [
-  ['for all pools, and there is one', [a, l2('l')], []],
-  ['for all pools, and there is none', [l2('l')], ['L2Advertisement/l metadata.name advertisesNoPool']],
-  ['by a label that a pool has', [a, l2('l', gold)], []],
+  ['accepts an advertisement for all pools if a pool exists', [a, l2('l')], []],
   [
-    'by a label that no pool has',
+    'warns about an advertisement for all pools if no pool exists',
+    [l2('l')],
+    ['L2Advertisement/l metadata.name advertisesNoPool'],
+  ],
+  ['accepts a pool selector that matches a pool', [a, l2('l', gold)], []],
+  [
+    'warns about an L2Advertisement whose pool selector matches no pool',
     [a, l2('l', silver)],
     ['L2Advertisement/l spec.ipAddressPoolSelectors advertisesNoPool'],
   ],
   [
-    'the same over BGP',
+    'warns about a BGPAdvertisement whose pool selector matches no pool',
     [a, peer('p'), bgp('b', silver)],
     ['BGPAdvertisement/b spec.ipAddressPoolSelectors advertisesNoPool'],
   ],
-  ['by a name too, which exists', [a, l2('l', { ...silver, ipAddressPools: ['a'] })], []],
+  ['accepts an unmatched pool selector if a named pool exists', [a, l2('l', { ...silver, ipAddressPools: ['a'] })], []],
   [
-    'by a name only, which does not exist: said once',
+    'reports an unknown pool name only once',
     [a, l2('l', { ipAddressPools: ['b'] })],
     ['L2Advertisement/l spec.ipAddressPools[0] unknownPool'],
   ],
-  ['two advertisements with one effect are both for a pool', [a, l2('l'), l2('m')], []],
+  ['accepts two equivalent advertisements for one pool', [a, l2('l'), l2('m')], []],
 ]
 testCases(collectProblems, ['advertisesNoPool', 'unknownPool'], { cases: POOLS })
 
@@ -38,36 +42,40 @@ const apart = [
   peer('p', { nodeSelectors: [host('n2')] }),
 ]
 const PEERS: readonly Case[] = [
-  ['to all peers, and there is one', [a, bgp('b'), peer('p')], []],
-  ['to all peers, and there is none', [a, bgp('b')], ['BGPAdvertisement/b metadata.name reachesNoPeer']],
-  ['to a peer by name', [a, bgp('b', { peers: ['p'] }), peer('p')], []],
+  ['accepts an advertisement to all peers if a BGPPeer exists', [a, bgp('b'), peer('p')], []],
   [
-    'to a peer that does not exist: said once',
+    'warns about an advertisement to all peers if no BGPPeer exists',
+    [a, bgp('b')],
+    ['BGPAdvertisement/b metadata.name reachesNoPeer'],
+  ],
+  ['accepts an advertisement to a named BGPPeer', [a, bgp('b', { peers: ['p'] }), peer('p')], []],
+  [
+    'reports an unknown peer name only once',
     [a, bgp('b', { peers: ['q'] }), peer('p')],
     ['BGPAdvertisement/b spec.peers[0] unknownPeer', 'BGPPeer/p metadata.name unusedPeer'],
   ],
   [
-    'from nodes that have no session',
+    'warns about an advertisement and a BGPPeer that select disjoint nodes',
     [a, ...apart],
     ['BGPAdvertisement/b metadata.name reachesNoPeer', 'BGPPeer/p metadata.name unusedPeer'],
   ],
-  ['the same without Nodes among the files', [a, ...apart.slice(2)], []],
+  ['ignores disjoint node selectors if the input has no Nodes', [a, ...apart.slice(2)], []],
   [
-    'to a named peer from nodes that have no session with it',
+    'warns about an advertisement whose nodes have no session with its named peer',
     [a, apart[0] ?? a, apart[1] ?? a, bgp('b', { peers: ['p'], nodeSelectors: [host('n1')] }), apart[3] ?? a],
     ['BGPAdvertisement/b spec.peers reachesNoPeer', 'BGPPeer/p metadata.name unusedPeer'],
   ],
   [
-    'a peer that is named by none',
+    'warns about a BGPPeer that no advertisement names',
     [a, bgp('b', { peers: ['p'] }), peer('p'), peer('q', { peerPort: 1179 })],
     ['BGPPeer/q metadata.name unusedPeer'],
   ],
-  ['a peer without any advertisement', [peer('p')], ['BGPPeer/p metadata.name unusedPeer']],
+  ['warns about a BGPPeer if no advertisement exists', [peer('p')], ['BGPPeer/p metadata.name unusedPeer']],
   [
-    'a peer on no Node at all: its selector is to blame, and nothing else',
+    'reports only the selector of a BGPPeer that selects no Node',
     [a, node('n1'), bgp('b'), peer('p', { nodeSelectors: [host('n9')] })],
     ['BGPPeer/p spec.nodeSelectors[0].matchExpressions[0] unknownLabel'],
   ],
-  ['a peer in error is not missing', [a, bgp('b', { peers: ['p'] }), peer('p', { peerASN: 0 })], []],
+  ['does not report an invalid BGPPeer as missing', [a, bgp('b', { peers: ['p'] }), peer('p', { peerASN: 0 })], []],
 ]
 testCases(collectProblems, ['reachesNoPeer', 'unusedPeer', 'unknownPeer', 'unknownLabel'], { cases: PEERS })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Advertisements without pools or peers, and peers that no advertisement uses. */
+/** Lint rules for advertisements that match no pool or peer, and for BGPPeers that no advertisement uses. */
 import type { KubeObject } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import type { BgpAdvertisement } from '../../model/advertisement.ts'
@@ -11,7 +11,9 @@ import { metallbObjects, type Subject, warning } from './subject.ts'
 
 type PoolChoice = Pick<L2AdvertisementSpec, 'ipAddressPools' | 'ipAddressPoolSelectors'>
 
-/** Warnings about advertisements, by kind and name, then about peers. */
+/**
+ * Yields warnings about advertisements without a pool, ordered by kind and name, followed by warnings about BGP peers.
+ */
 export function* advertisementWarnings(subject: Subject): Generator<Problem> {
   const { l2, bgp } = subject.draft
   for (const [kind, attachments] of [['L2Advertisement', l2] as const, ['BGPAdvertisement', bgp] as const]) {
@@ -23,7 +25,10 @@ export function* advertisementWarnings(subject: Subject): Generator<Problem> {
   yield* peerWarnings(subject)
 }
 
-/** Names of pools that do not exist were already reported when the model was loaded. */
+/**
+ * Yields a warning for an advertisement that matches no pool. Unknown pool names are skipped because they were reported
+ * when the configuration was loaded.
+ */
 function* withoutPool(object: KubeObject, { draft, unusable }: Subject): Generator<Problem> {
   if (unusable.has('IPAddressPool')) return
   const { ipAddressPools = [], ipAddressPoolSelectors = [] } = (object.spec ?? {}) as PoolChoice
@@ -62,7 +67,7 @@ function* peerWarnings(subject: Subject): Generator<Problem> {
   }
 }
 
-/** A selector that matches no Node is reported in selectors.ts. */
+/** Reports whether a peer or advertisement selects no Node. The selector rules in selectors.ts warn about that case. */
 function isNowhere({ nodes }: Peer | BgpAdvertisement, { draft: { model } }: Subject): boolean {
   return model.nodes.size > 0 && nodes.size === 0
 }
@@ -72,7 +77,10 @@ function peersOf({ peers, nodes }: BgpAdvertisement, { draft: { model } }: Subje
   return named.filter((peer) => shareNode(peer.nodes, nodes, model.nodes))
 }
 
-/** Unknown names and invalid peers were already reported; peers on other nodes, or none at all, remain. */
+/**
+ * Yields a warning for a BGPAdvertisement whose peers are all on other nodes, or if no BGPPeer exists. Unknown names
+ * and invalid peers were already reported.
+ */
 function* withoutPeer(object: KubeObject, subject: Subject): Generator<Problem> {
   const { peers = [] } = (object.spec ?? {}) as BGPAdvertisementSpec
   const there = metallbObjects(subject, 'BGPPeer').map(({ metadata }) => metadata.name)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { CLASH_CODES } from '../../ipam/clashes.ts'
 
-/** Codes of warnings that only `check` gives; docs/errors.md explains them. */
+/** Warning codes that only `metallb check` produces. See docs/errors.md. */
 export const CHECK_CODES = [
   'poolOverlapsNode',
   'poolOverlapsNetwork',

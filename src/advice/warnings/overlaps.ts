@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Pools with addresses that the nodes, their routers, the Pods or the cluster IPs have. */
+/** Lint rules for pools that overlap node addresses, gateways, the Pod network or the Service network. */
 import { isBuggy } from '../../ipam/ranges.ts'
 import { sentenceAbout, type Taken } from '../../ipam/taken.ts'
 import { compareIp } from '../../lib/ip.ts'
@@ -13,13 +13,19 @@ import { Report } from '../../model/report.ts'
 import { join, list, quote } from '../../model/wording.ts'
 import { type ClusterNetwork, warning } from './subject.ts'
 
-/** What else has addresses. */
+/** Addresses and networks that the cluster's infrastructure uses, and that pools must not overlap. */
 export type Occupied = Readonly<{ taken: readonly Taken[]; networks: readonly ClusterNetwork[] }>
 
-/** Of one entry of a pool. Nodes that are scattered over it leave more. */
+/**
+ * Maximum number of replacement ranges suggested for one pool entry. Nodes scattered over the entry can split it into
+ * more.
+ */
 const MOST_RANGES = 12
 
-/** Warnings about an IPAddressPool. `pool` is what is in use of it; default: the object alone. */
+/**
+ * Yields warnings for an IPAddressPool that overlaps infrastructure addresses or cluster networks. `pool` is the
+ * effective pool, and defaults to the result of parsing `object` alone.
+ */
 export function* overlapWarnings(
   object: KubeObject,
   { taken, networks }: Occupied,
@@ -38,12 +44,15 @@ export function* overlapWarnings(
   }
 }
 
-/** The path of the block in its IPAddressPool. The pool does not have it, because it lacks entries that cannot be read. */
+/**
+ * Returns the field path (`spec.addresses[i]`) of an address block. The index is looked up in the object, because the
+ * parsed pool omits invalid entries.
+ */
 export function fieldOf({ entry, text }: AddressBlock, { spec }: KubeObject): string {
   return `spec.addresses[${Math.max(0, listAt(spec, 'addresses').lastIndexOf(entry ?? text))}]`
 }
 
-/** The entries of spec.addresses without the taken addresses. */
+/** Returns a pool's spec.addresses entries with the addresses that infrastructure uses removed. */
 export function withoutTaken(pool: Pool, taken: readonly Taken[]): readonly string[] {
   return pool.blocks.flatMap((block) => {
     const inside = takenIn(block, pool, taken)
@@ -51,7 +60,7 @@ export function withoutTaken(pool: Pool, taken: readonly Taken[]): readonly stri
   })
 }
 
-/** The networks of Pods that Nodes name, and those of cluster IPs that ServiceCIDRs name. */
+/** Returns the Pod networks from the Nodes' podCIDRs and the Service networks from ServiceCIDR objects. */
 export function clusterNetworksIn(objects: readonly KubeObject[]): readonly ClusterNetwork[] {
   return objects.flatMap(({ kind, spec }) => {
     if (kind === 'ServiceCIDR') return networksFor('Service', listAt(spec, 'cidrs'))
@@ -66,7 +75,10 @@ function networksFor(use: ClusterNetwork['use'], texts: readonly unknown[]): rea
   })
 }
 
-/** Sorted. With avoidBuggyIPs, the pool leaves out .0 and .255 already. */
+/**
+ * Returns the infrastructure addresses inside an address block, sorted. With avoidBuggyIPs, .0 and .255 are omitted
+ * because the pool already skips them.
+ */
 function takenIn({ range }: AddressBlock, { avoidBuggyIps }: Pool, taken: readonly Taken[]): readonly Taken[] {
   const inside = taken.filter(({ ip }) => overlap(range, rangeAt(ip)) && !(avoidBuggyIps && isBuggy(ip)))
   return inside.toSorted((a, b) => compareIp(a.ip, b.ip))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Pools whose addresses are used by others, are too many, or are not advertised. */
+/** Lint rules for pools that overlap addresses in use, are too large, or are not advertised. */
 import { FORBIDDEN_RANGES } from '../../fleet/own-networks.ts'
 import { formatIp } from '../../lib/ip.ts'
 import type { KubeObject } from '../../lib/object.ts'
@@ -10,10 +10,10 @@ import { quote } from '../../model/wording.ts'
 import { fieldOf, overlapWarnings } from './overlaps.ts'
 import { metallbObjects, type Subject, warning } from './subject.ts'
 
-/** A /16: no layer 2 network is larger. */
+/** Largest plausible number of IPv4 addresses in a Layer 2 network: a /16. */
 const MOST_ON_LAYER_2 = 65_536n
 
-/** Warnings about pools, sorted by name. */
+/** Yields the lint warnings for all IPAddressPools, ordered by pool name. */
 export function* poolWarnings(subject: Subject): Generator<Problem> {
   const objects = new Map(metallbObjects(subject, 'IPAddressPool').map((object) => [object.metadata.name, object]))
   for (const pool of subject.draft.model.pools) {
@@ -28,7 +28,7 @@ export function* poolWarnings(subject: Subject): Generator<Problem> {
       const message = `${quote(block.text)} has ${size} addresses, more than any layer 2 network (a /16 has 65536); is the prefix length right?`
       yield warning(object, { field: fieldOf(block, object), code: 'largeL2Pool', message })
     }
-    if (overlaps.some(({ code }) => code === 'poolOverlapsNetwork')) continue // nobody should advertise it
+    if (overlaps.some(({ code }) => code === 'poolOverlapsNetwork')) continue // Such a pool should not be advertised.
     if (isUnadvertised(pool, subject) && !(pool.partners && pool.blocks.length === 0)) {
       const message = `nothing advertises pool ${pool.name}, so its addresses reach nobody; add an L2Advertisement or a BGPAdvertisement for it`
       yield warning(object, { field: 'metadata.name', code: 'unadvertisedPool', message })
@@ -36,7 +36,10 @@ export function* poolWarnings(subject: Subject): Generator<Problem> {
   }
 }
 
-/** The admission policy rejects the controller's write of such an address, so the Service that gets it would stay pending. */
+/**
+ * Yields a warning for each pool entry that contains a forbidden address. The admission policy rejects the controller's
+ * write of that address, so a Service that gets it would stay pending.
+ */
 function* findForbiddenAddresses(pool: Pool, object: KubeObject): Generator<Problem> {
   for (const block of pool.blocks) {
     const forbidden = FORBIDDEN_RANGES.find(({ range }) => overlap(range, block.range))
@@ -50,7 +53,10 @@ function* findForbiddenAddresses(pool: Pool, object: KubeObject): Generator<Prob
   }
 }
 
-/** An advertisement that cannot be used may be for any pool. */
+/**
+ * Reports whether no advertisement selects a pool. Returns false if any advertisement is invalid, because it might
+ * select the pool.
+ */
 function isUnadvertised({ name }: Pool, { draft, unusable }: Subject): boolean {
   if (unusable.has('L2Advertisement') || unusable.has('BGPAdvertisement')) return false
   return !draft.model.l2ByPool.has(name) && !draft.model.bgpByPool.has(name)

@@ -18,60 +18,72 @@ const UNUSABLE = 'AddressReservation/door spec invalidReservation'
 const BINDING = `metadata.annotations["${BINDS}"]`
 
 const CASES: readonly Case[] = [
-  ['a reservation and its Service', [lan, door(), service('shop/web')], []],
+  ['accepts a reservation and the Service that binds it', [lan, door(), service('shop/web')], []],
   [
-    'a reservation of a pool, whose address is not chosen yet',
+    'accepts a pool reservation whose address is not chosen yet',
     [lan, door({ addresses: [], pool: 'lan' }), service('shop/web')],
     [],
   ],
   [
-    'a reserved address outside every pool, said once',
+    'reports a reserved address outside every pool only once',
     [lan, door({ addresses: ['203.0.113.1'] }), service('shop/web')],
     [UNUSABLE],
   ],
-  ['the same without pools among the files', [door({ addresses: ['203.0.113.1'] })], []],
-  ['a pool that is not there', [lan, door({ addresses: [], pool: 'wan' })], [UNUSABLE]],
-  ['an address of another pool', [lan, pool('wan', ['203.0.113.0/28']), door({ pool: 'wan' })], [UNUSABLE]],
-  ['two reservations of one address', [lan, door(), reservation('back', { addresses: [IP] })], [UNUSABLE]],
   [
-    'the one that exists already counts',
+    'ignores a reserved address outside every pool if the input has no pools',
+    [door({ addresses: ['203.0.113.1'] })],
+    [],
+  ],
+  ['warns about a reservation of an unknown pool', [lan, door({ addresses: [], pool: 'wan' })], [UNUSABLE]],
+  [
+    'warns about a reserved address that is not in the named pool',
+    [lan, pool('wan', ['203.0.113.0/28']), door({ pool: 'wan' })],
+    [UNUSABLE],
+  ],
+  ['warns about two reservations of one address', [lan, door(), reservation('back', { addresses: [IP] })], [UNUSABLE]],
+  [
+    'prefers an existing reservation to a new one for the same address',
     [lan, door(), reservation('window', { addresses: [IP] }, { creationTimestamp: '2026-01-01T00:00:00Z' })],
     [UNUSABLE],
   ],
   [
-    'two reservations for one Service',
+    'warns about two reservations for one Service',
     [lan, door({ service: 'shop/web' }), reservation('back', { pool: 'lan', service: 'shop/web' })],
     [UNUSABLE],
   ],
   [
-    'no address',
+    'rejects a reservation with a malformed address',
     [lan, door({ addresses: ['x'] })],
     ['error AddressReservation/door spec.addresses invalidReservation'],
   ],
-  ['a Service of another namespace', [lan, door(), service('bank/web')], [`Service/web ${BINDING} addressReserved`]],
   [
-    'a Service of another namespace that asks for the address',
+    'warns about a Service that binds a reservation for another namespace',
+    [lan, door(), service('bank/web')],
+    [`Service/web ${BINDING} addressReserved`],
+  ],
+  [
+    'warns about a Service that requests an address reserved for another namespace',
     [lan, door(), service('bank/web', { 'metallb.io/loadBalancerIPs': IP })],
     ['Service/web metadata.annotations["metallb.io/loadBalancerIPs"] addressReserved'],
   ],
   [
-    'a misspelt name',
+    'warns about a misspelled reservation name',
     [lan, door(), service('shop/web', { [BINDS]: 'dor' })],
     [`Service/web ${BINDING} unknownReservation`],
   ],
-  ['a name without reservations among the files', [lan, service('shop/web')], []],
+  ['ignores an unknown reservation name if the input has no reservations', [lan, service('shop/web')], []],
   [
-    'two Services bind one name',
+    'warns about two Services that bind one reservation',
     [lan, door(), service('shop/a'), service('shop/b')],
     [`Service/b ${BINDING} addressAskedTwice`],
   ],
   [
-    'two Services bind one name whose address is not chosen yet',
+    'warns about two Services that bind one reservation whose address is not chosen yet',
     [lan, door({ addresses: [], pool: 'lan' }), service('shop/a'), service('shop/b')],
     [`Service/b ${BINDING} addressAskedTwice`],
   ],
   [
-    'a move from a Service that has the address',
+    'accepts a reservation that moves an address from the Service that has it',
     [
       lan,
       door({ service: 'shop/new', takeFrom: 'shop/old' }),

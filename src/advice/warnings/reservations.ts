@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is wrong with AddressReservations beside the pools. `check` and the webhook say it before the controller sees them. */
+/**
+ * Validates AddressReservations against the pools. `metallb check` and the webhook report these problems before the
+ * controller sees the objects.
+ */
 import type { Ledger } from '../../ipam/ledger.ts'
 import { flawIn } from '../../ipam/promised.ts'
 import { isNote, type KubeObject, RESERVATION, refOf } from '../../lib/object.ts'
@@ -7,10 +10,13 @@ import type { Problem } from '../../lib/problem.ts'
 import { parseReservation } from '../../model/reservation.ts'
 import { warning } from './subject.ts'
 
-/** Books the reservations among these objects in the ledger, and returns a warning for each that cannot be used there. */
+/**
+ * Records the AddressReservations among `objects` in the allocation table, and returns a warning for each one that
+ * cannot be used.
+ */
 export function bookReservations(ledger: Ledger, objects: readonly KubeObject[]): readonly Problem[] {
   const own = objects.filter((object) => object.kind === RESERVATION && !isNote(refOf(object)))
-  // One that is not created yet is the newest.
+  // A reservation that has not been created yet is treated as the newest.
   const booked = own.map((object) => {
     const parsed = parseReservation(object)
     const reservation = { ...parsed, createdMs: parsed.createdMs || Number.MAX_SAFE_INTEGER }

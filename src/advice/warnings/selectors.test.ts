@@ -15,78 +15,78 @@ const n1 = node('n1', { rack: 'r1', zone: 'a' })
 const n2 = node('n2', { rack: 'r2', zone: 'b' })
 
 const CASES: readonly Case[] = [
-  ['a label that a Node has', [n1, l2('l', rack('r1'))], []],
+  ['accepts a node selector for a label that a Node has', [n1, l2('l', rack('r1'))], []],
   [
-    'a value that no Node has',
+    'warns about a label value that no Node has',
     [n1, l2('l', rack('r9'))],
     ['L2Advertisement/l spec.nodeSelectors[0].matchLabels.rack unknownLabel'],
   ],
-  ['the same without Nodes among the files', [l2('l', rack('r9'))], []],
+  ['ignores an unknown label value if the input has no Nodes', [l2('l', rack('r9'))], []],
   [
-    'a peer by such a label',
+    'warns about an unknown label value in a BGPPeer',
     [n1, peer('p', rack('r9'))],
     ['BGPPeer/p spec.nodeSelectors[0].matchLabels.rack unknownLabel'],
   ],
   [
-    'a BGPAdvertisement by such a label',
+    'warns about an unknown label value in a BGPAdvertisement',
     [n1, bgp('b', rack('r9'))],
     ['BGPAdvertisement/b spec.nodeSelectors[0].matchLabels.rack unknownLabel'],
   ],
   [
-    'a key with a prefix',
+    'quotes a prefixed label key in the field path',
     [n1, l2('l', { nodeSelectors: [{ matchLabels: { 'x.io/y': '1' } }] })],
     ['L2Advertisement/l spec.nodeSelectors[0].matchLabels["x.io/y"] unknownLabel'],
   ],
-  ['one of several values', [n1, l2('l', expression('rack', 'In', 'r9', 'r1'))], []],
+  ['accepts an In expression if one of its values exists', [n1, l2('l', expression('rack', 'In', 'r9', 'r1'))], []],
   [
-    'none of several values',
+    'warns about an In expression if none of its values exists',
     [n1, l2('l', expression('rack', 'In', 'r8', 'r9'))],
     ['L2Advertisement/l spec.nodeSelectors[0].matchExpressions[0] unknownLabel'],
   ],
-  ['a key that exists', [n1, l2('l', expression('rack', 'Exists'))], []],
+  ['accepts an Exists expression for a label key that a Node has', [n1, l2('l', expression('rack', 'Exists'))], []],
   [
-    'a key that does not exist',
+    'warns about an Exists expression for an unknown label key',
     [n1, l2('l', expression('row', 'Exists'))],
     ['L2Advertisement/l spec.nodeSelectors[0].matchExpressions[0] unknownLabel'],
   ],
-  ['a key that must not exist', [n1, l2('l', expression('row', 'DoesNotExist'))], []],
+  ['accepts a DoesNotExist expression for an unknown label key', [n1, l2('l', expression('row', 'DoesNotExist'))], []],
   [
-    'a preference for what no Node has',
+    'warns about an unknown label value in preferredNodeSelectors',
     [n1, l2('l', { preferredNodeSelectors: [{ weight: 1, preference: { matchLabels: { rack: 'r9' } } }] })],
     ['L2Advertisement/l spec.preferredNodeSelectors[0].preference.matchLabels.rack unknownLabel'],
   ],
   [
-    'labels of two Nodes in one selector',
+    'warns about one selector that requires the labels of two different Nodes',
     [n1, n2, l2('l', { nodeSelectors: [{ matchLabels: { rack: 'r1', zone: 'b' } }] })],
     ['L2Advertisement/l spec.nodeSelectors selectsNoNode'],
   ],
   [
-    'labels of two Nodes in two selectors',
+    'accepts two selectors that each match a different Node',
     [n1, n2, l2('l', { nodeSelectors: [{ matchLabels: { rack: 'r1' } }, { matchLabels: { zone: 'b' } }] })],
     [],
   ],
   [
-    'nothing but what is excluded',
+    'warns about a selector that excludes every Node',
     [n1, l2('l', expression('rack', 'NotIn', 'r1'))],
     ['L2Advertisement/l spec.nodeSelectors selectsNoNode'],
   ],
   [
-    'a Node that one selector excludes and another admits',
+    'warns about a Node that one selector excludes and another selects',
     [n1, n2, l2('l', { nodeSelectors: [not('rack', 'r1'), { matchLabels: { zone: 'a' } }] })],
     ['L2Advertisement/l spec.nodeSelectors[0] exclusionUndone'],
   ],
   [
-    'two exclusions, each of which admits what the other excludes',
+    'warns about two exclusion selectors that cancel each other out',
     [n1, n2, peer('p', { nodeSelectors: [not('rack', 'r1'), not('rack', 'r2')] })],
     ['BGPPeer/p spec.nodeSelectors[0] exclusionUndone', 'BGPPeer/p spec.nodeSelectors[1] exclusionUndone'],
   ],
   [
-    'both conditions in one selector',
+    'accepts a match and an exclusion in the same selector',
     [n1, n2, l2('l', { nodeSelectors: [{ matchLabels: { zone: 'b' }, ...not('rack', 'r1') }] })],
     [],
   ],
   [
-    'an exclusion within a rack, and another rack',
+    'accepts an exclusion within one rack combined with a selector for another rack',
     [n1, n2, l2('l', { nodeSelectors: [{ matchLabels: { rack: 'r2' }, ...not('zone', 'a') }, rackOf('r1')] })],
     [],
   ],
@@ -96,7 +96,7 @@ testCases(collectProblems, ['unknownLabel', 'selectsNoNode', 'exclusionUndone'],
 const said = (spec: object) =>
   collectProblems(asFiles([n1, l2('l', spec)]), OPTIONS).find(({ code }) => code === 'unknownLabel')?.message
 
-test('a label is corrected where one is near', () => {
+test('the unknownLabel warning suggests a similar label key or lists the existing values', () => {
   assert.match(
     said({ nodeSelectors: [{ matchLabels: { raack: 'r1' } }] }) ?? '',
     /no Node has a label raack; did you mean rack\?$/,
@@ -104,7 +104,7 @@ test('a label is corrected where one is near', () => {
   assert.match(said(rack('west')) ?? '', /no Node has label rack=west; the values there are: r1$/)
 })
 
-test('an exclusion that another selector undoes: the message says why the Nodes are still selected', () => {
+test('the ineffectiveExclusion warning explains why the Nodes are still selected', () => {
   const spec = { nodeSelectors: [not('rack', 'r1'), { matchLabels: { zone: 'a' } }] }
   const found = collectProblems(asFiles([n1, n2, l2('l', spec)]), OPTIONS)
   assert.equal(

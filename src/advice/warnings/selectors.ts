@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Node selectors that match nothing, or too much. Nothing is reported if the files contain no Node. */
+/**
+ * Lint rules for node selectors that match no Node or more Nodes than intended. Nothing is reported if the input
+ * contains no Node.
+ */
 
 import type { KubeObject } from '../../lib/object.ts'
 import { compareTexts } from '../../lib/order.ts'
@@ -15,10 +18,10 @@ import { MUTE, metallbObjects, type Subject, type WarningWords, warning } from '
 
 type Spec = Pick<L2AdvertisementSpec, 'nodeSelectors' | 'preferredNodeSelectors'>
 type Path = readonly (string | number)[]
-/** By label, its values on all Nodes. Labels and values are in alphabetical order, for messages. */
+/** The values of each label key across all Nodes. Keys and values are sorted alphabetically for use in messages. */
 type Labels = ReadonlyMap<string, ReadonlySet<string>>
 
-/** Warnings about node selectors, by kind and in the order of the files. */
+/** Yields the lint warnings for node selectors, ordered by kind and then by input order. */
 export function* selectorWarnings(subject: Subject): Generator<Problem> {
   const { nodes } = subject.draft.model
   if (nodes.size === 0 || subject.unusable.has('Node')) return
@@ -63,7 +66,10 @@ function* unknownIn(selector: LabelSelector, path: Path, labels: Labels): Genera
   }
 }
 
-/** Returns a message if no Node has the label with a wanted value, else null. `wanted` null: any value matches. */
+/**
+ * Returns a message if no Node has the label with one of the wanted values, and null otherwise. If `wanted` is null,
+ * any value matches.
+ */
 function lacking(key: string, wanted: readonly string[] | null, labels: Labels): string | null {
   const there = labels.get(key)
   if (!there) return `no Node has a label ${key}; ${alternatives(key, [...labels.keys()], 'labels')}`
@@ -83,7 +89,9 @@ function* emptySelection(object: KubeObject, nodes: ReadonlyMap<string, Node>): 
 
 const EXCLUDING: ReadonlySet<string> = new Set(['NotIn', 'DoesNotExist'])
 
-/** A selector that does nothing but exclude Nodes has no effect on those that another one of the list admits. */
+/**
+ * Yields a warning for each exclusion-only selector whose excluded Nodes another selector in the list still selects.
+ */
 function* undoneExclusions(object: KubeObject, nodes: ReadonlyMap<string, Node>): Generator<Problem> {
   const selectors = parseSelectors(((object.spec ?? {}) as Spec).nodeSelectors, 'spec.nodeSelectors', MUTE)
   if (selectors.length < 2) return

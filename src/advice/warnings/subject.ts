@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Input of the rules of `check`, and helpers for their messages. */
+/** Defines the input of the lint rules of `metallb check`, and helpers to build their warnings. */
 
 import type { MemberCode } from '../../fleet/problems.ts'
 import type { RefusalCode } from '../../ipam/refusal.ts'
@@ -13,41 +13,46 @@ import type { Reporter } from '../../model/report.ts'
 import type { Service } from '../../model/service.ts'
 import type { CheckCode } from './codes.ts'
 
-/** A network of Pods or of cluster IPs. */
+/** A Pod network or a Service (cluster IP) network. */
 export type ClusterNetwork = Readonly<{ use: 'Pod' | 'Service'; text: string; range: Range }>
 
 export type Subject = Readonly<{
   draft: DraftModel
-  /** Every usable object, each once. */
+  /** All valid objects, without duplicates. */
   objects: readonly KubeObject[]
-  /** The readable Services of type LoadBalancer that we handle, by key. */
+  /** The valid Services of type LoadBalancer that this load balancer handles, ordered by key. */
   services: readonly Service[]
-  /** The other readable Services: LoadBalancers of other classes, and any with spec.externalIPs. */
+  /** The other valid Services: LoadBalancers of other classes, and any Service with spec.externalIPs. */
   others?: readonly Service[]
   networks: readonly ClusterNetwork[]
-  /** Addresses that no pool should contain. */
+  /** Infrastructure addresses that no pool should contain. */
   taken: readonly Taken[]
-  /** Kinds with an object that could not be used. If an object of such a kind seems missing, it may only be invalid. */
+  /**
+   * Kinds that have an invalid object. An object of one of these kinds that seems to be missing may only be invalid.
+   */
   unusable: ReadonlySet<string>
 }>
 
-/** A group of warnings. Pure; reports nothing if the given files are not enough to decide. */
+/** A pure function that yields a group of lint warnings. It reports nothing if the input is insufficient to decide. */
 export type CheckRule = (subject: Subject) => Iterable<Problem>
 
-/** A code that only `check` uses, or one that has the same meaning elsewhere. */
+/** A lint-only code, or an allocation or fleet member error code with the same meaning. */
 export type WarningCode = CheckCode | RefusalCode | MemberCode
 
 export type WarningWords = Diagnostic<WarningCode> & Readonly<{ field: string }>
 
-/** Returns a warning about an object. `field` is its path as a user would write it. */
+/** Builds a lint warning about a Kubernetes object. `field` is the field path as a user would write it. */
 export function warning(object: KubeObject, words: WarningWords): Problem {
   return { severity: 'warning', object: refOf(object), ...words, transient: false }
 }
 
-/** The usable metallb.io objects of one kind, in any version. */
+/** Returns the valid metallb.io objects of one kind, in any API version. */
 export function metallbObjects({ objects }: Subject, kind: string): readonly KubeObject[] {
   return objects.filter((object) => object.kind === kind && object.apiVersion.startsWith('metallb.io/'))
 }
 
-/** Discards problems, for parsing again what was already reported when the model was loaded. */
+/**
+ * Reporter that discards problems. It is used to parse fields again whose errors were reported when the configuration
+ * was loaded.
+ */
 export const MUTE: Reporter = { error: () => {}, transient: () => {}, warning: () => {} }

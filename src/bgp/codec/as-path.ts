@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-/** AS_PATH and AS4_PATH (RFC 4271 §4.3, RFC 6793): segments of type 1, count 1, and AS numbers of 2 or 4 bytes. */
+/**
+ * Encodes and decodes AS_PATH and AS4_PATH (RFC 4271 §4.3, RFC 6793). Each segment has a type byte, a count byte, and
+ * AS numbers of 2 or 4 bytes.
+ */
 import type { Segment } from './message.ts'
 
-/** RFC 6793 §9: replaces a four-byte AS number where there is room for two bytes. */
+/** Reserved AS number that stands in for a 4-octet AS number in a 2-octet field (RFC 6793 §9). */
 export const AS_TRANS = 23456
-/** The longest accepted path. Paths on the Internet have a hundredth of this length. */
+/** Maximum number of AS numbers accepted in a path. Paths on the Internet are about a hundredth of this length. */
 export const MAX_PATH_ASNS = 2048
 const MAX_SEGMENT_ASNS = 255
-/** By type, 1 to 4. RFC 5065 defines the last two. */
+/** AS path segment types in the order of their codes, 1 to 4. RFC 5065 defines the last two. */
 const SEGMENT_TYPES = ['set', 'sequence', 'confedSequence', 'confedSet'] as const
 
 export type AsBytes = 2 | 4
 
-/** The segments, or an error text. */
+/** Decodes an AS_PATH or AS4_PATH value. Returns its segments, or an error message if it is malformed. */
 export function decodeAsPath(bytes: Uint8Array, asBytes: AsBytes): Segment[] | string {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const segments: Segment[] = []
@@ -29,14 +32,17 @@ export function decodeAsPath(bytes: Uint8Array, asBytes: AsBytes): Segment[] | s
     for (let from = at + 2; from < end; from += asBytes) {
       asns.push(asBytes === 2 ? view.getUint16(from) : view.getUint32(from))
     }
-    if (asns.includes(0)) return 'AS number 0' // RFC 7607
+    if (asns.includes(0)) return 'AS number 0' // RFC 7607 reserves AS 0.
     segments.push({ type, asns })
     at = end
   }
   return segments
 }
 
-/** Encodes segments. Segments above 255 numbers are split, and numbers that do not fit in two bytes become AS_TRANS. */
+/**
+ * Encodes AS path segments. Splits segments with more than 255 AS numbers, and in the 2-octet format replaces larger
+ * numbers with AS_TRANS.
+ */
 export function encodeAsPath(segments: readonly Segment[], asBytes: AsBytes): Uint8Array {
   const parts = segments.flatMap(({ type, asns }) => {
     const pieces: Segment[] = []
@@ -60,13 +66,15 @@ function encodeSegment({ type, asns }: Segment, asBytes: AsBytes): Uint8Array {
   return bytes
 }
 
-/** The AS4_PATH for a path that is sent in two bytes; null: AS_PATH holds all of it (§4.2.2). */
+/**
+ * Returns the AS4_PATH to send with a 2-octet AS_PATH, or null if every AS number fits in two octets (RFC 6793 §4.2.2).
+ */
 export function as4PathOf(segments: readonly Segment[]): Segment[] | null {
   if (segments.every(({ asns }) => asns.every((asn) => asn <= 0xffff))) return null
   return withoutConfederation(segments)
 }
 
-/** §6: AS4_PATH must not contain confederation segments. */
+/** Returns the segments without confederation segments, which AS4_PATH must not contain (RFC 6793 §6). */
 export function withoutConfederation(segments: readonly Segment[]): Segment[] {
   return segments.filter(({ type }) => !isConfederation(type))
 }
@@ -76,15 +84,15 @@ function isConfederation(type: Segment['type']): boolean {
 }
 
 /**
- * §4.2.3: the leading part of AS_PATH that AS4_PATH lacks, followed by AS4_PATH. An AS4_PATH that is longer than
- * AS_PATH is ignored.
+ * Reconstructs the full AS path from AS_PATH and AS4_PATH: the leading part of AS_PATH that AS4_PATH does not cover,
+ * followed by AS4_PATH (RFC 6793 §4.2.3). An AS4_PATH that is longer than AS_PATH is ignored.
  */
 export function uniteAsPaths(path: readonly Segment[], as4Path: readonly Segment[]): readonly Segment[] {
   let missing = hopsOf(path) - hopsOf(as4Path)
   if (missing < 0) return path
   const leading: Segment[] = []
   for (const segment of path) {
-    // Confederation segments count as no hops, and stay with the segments beside them (§4.2.3).
+    // Confederation segments add no hops and are kept with their adjacent segments (RFC 6793 §4.2.3).
     if (missing === 0 && !isConfederation(segment.type)) break
     const taken = segment.type === 'sequence' ? segment.asns.slice(0, missing) : segment.asns
     leading.push({ type: segment.type, asns: taken })
@@ -94,7 +102,10 @@ export function uniteAsPaths(path: readonly Segment[], as4Path: readonly Segment
   return joined(leading, as4Path)
 }
 
-/** The length for route selection: a set is one hop (RFC 4271 §9.1.2.2), a confederation none (RFC 5065 §5.3). */
+/**
+ * Returns the AS path length used for route selection. A set adds one hop (RFC 4271 §9.1.2.2) and a confederation
+ * segment none (RFC 5065 §5.3).
+ */
 function hopsOf(segments: readonly Segment[]): number {
   let hops = 0
   for (const { type, asns } of segments) {

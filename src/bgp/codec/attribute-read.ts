@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Decodes the value of an attribute whose flags and length are valid (RFC 4271 §4.3 and the attributes' own RFCs). */
+/**
+ * Decodes the value of a BGP path attribute whose flags and length are already validated (RFC 4271 §4.3 and the RFC of
+ * each attribute).
+ */
 import type { Ip } from '../../lib/ip.ts'
 import { readIp } from '../../lib/ip-bytes.ts'
 import { decodeAsPath } from './as-path.ts'
@@ -7,7 +10,7 @@ import type { AttributeName } from './attribute-table.ts'
 import type { Attributes, Dialect, Reach, Segment, Unreach } from './message.ts'
 
 type Aggregator = NonNullable<Attributes['aggregator']>
-/** Attributes while an UPDATE is read, including those that only affect its encoding. */
+/** Path attributes collected while decoding an UPDATE, including those that exist only in the wire format. */
 export type Draft = { -readonly [Name in keyof Attributes]: Attributes[Name] } & {
   nextHop?: Ip
   as4Path?: readonly Segment[]
@@ -19,7 +22,7 @@ export type Draft = { -readonly [Name in keyof Attributes]: Attributes[Name] } &
 const ORIGINS = ['igp', 'egp', 'incomplete'] as const
 const FOUR_OCTET_AGGREGATOR_BYTES = 8
 
-/** Returns the fields to add to the draft, or an error text. */
+/** Decodes one attribute value. Returns the decoded fields, or an error message. */
 type Reader = (value: Uint8Array, dialect: Dialect) => Partial<Draft> | string
 
 const READERS: Partial<Record<AttributeName, Reader>> = {
@@ -56,7 +59,10 @@ const READERS: Partial<Record<AttributeName, Reader>> = {
   largeCommunities: (value) => ({ largeCommunities: readLargeCommunities(value) }),
 }
 
-/** The fields to add to the draft; a string is an error text; undefined: this attribute is kept unread. */
+/**
+ * Decodes the value of a known path attribute. Returns the decoded fields, an error message, or undefined if the
+ * attribute is kept undecoded.
+ */
 export function readAttribute(
   name: AttributeName,
   value: Uint8Array,
@@ -78,11 +84,11 @@ function readAggregator(value: Uint8Array): Aggregator | string {
   const view = new DataView(value.buffer, value.byteOffset, value.byteLength)
   const long = value.length === FOUR_OCTET_AGGREGATOR_BYTES
   const asn = long ? view.getUint32(0) : view.getUint16(0)
-  if (asn === 0) return 'AS number 0' // RFC 7607
+  if (asn === 0) return 'AS number 0' // RFC 7607 reserves AS 0.
   return { asn, address: view.getUint32(long ? 4 : 2) }
 }
 
-/** RFC 8092 §5: duplicates are dropped. Ascending by number. */
+/** Decodes large communities in ascending numeric order and drops duplicates (RFC 8092 §5). */
 function readLargeCommunities(value: Uint8Array): string[] {
   const parts = words(value)
   const triples = Array.from({ length: parts.length / 3 }, (_, index) => parts.slice(3 * index, 3 * index + 3))
@@ -93,7 +99,10 @@ function readLargeCommunities(value: Uint8Array): string[] {
   return [...new Set(ascending.map((triple) => triple.join(':')))]
 }
 
-/** Whether packets can be sent to the address (RFC 4271 §6.3): not unspecified, loopback, multicast or reserved. */
+/**
+ * Returns whether an address is valid as a BGP next hop: not unspecified, loopback, multicast or reserved (RFC 4271
+ * §6.3).
+ */
 export function isHost({ family, bits }: Ip): boolean {
   if (family === 'ipv6') return bits > 1n && bits >> 120n !== 0xffn
   const first = Number(bits >> 24n)

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The table of known path attributes, for decoding and encoding. Lengths and treatments follow RFC 7606 §7, RFC 6793 §6
- * and RFC 8092 §6. Optional attributes that are not in the table are not decoded.
+ * Defines the known BGP path attributes for decoding and encoding. Valid lengths and error handling follow RFC 7606 §7,
+ * RFC 6793 §6 and RFC 8092 §6. Optional attributes that are not in the table are not decoded.
  */
 export const FLAGS = { optional: 0x80, transitive: 0x40, partial: 0x20, extendedLength: 0x10 } as const
-/** The two flags whose values the attribute type prescribes. */
+/** Mask of the Optional and Transitive flags, whose values the attribute type prescribes. */
 export const KIND_FLAGS = FLAGS.optional | FLAGS.transitive
 const WELL_KNOWN = FLAGS.transitive
 const NON_TRANSITIVE = FLAGS.optional
@@ -31,7 +31,7 @@ export const CODES = {
 } as const
 export type AttributeName = keyof typeof CODES
 
-/** Subcodes of an UPDATE message error (RFC 4271 §6.3). */
+/** Subcodes of the UPDATE Message Error NOTIFICATION (RFC 4271 §6.3). */
 export const SUBCODES = {
   malformedList: 1,
   unrecognizedWellKnown: 2,
@@ -49,13 +49,13 @@ export type Treatment = 'treatAsWithdraw' | 'attributeDiscard'
 export type AttributeRule = Readonly<{
   name: AttributeName
   flags: number
-  /** The treatment of a flaw, except for wrong flags. */
+  /** RFC 7606 error handling for a malformed attribute, except for wrong flags. */
   treatment: Treatment
-  /** Whether a value of this length is valid. */
+  /** Returns whether an attribute value of this length in bytes is valid. */
   allows: (length: number, fourOctetAs: boolean) => boolean
-  /** The subcode for a flaw in the value. */
+  /** UPDATE error subcode for a malformed value. */
   subcode: number
-  /** The attribute is discarded if the peer is outside our AS. */
+  /** If true, the attribute is valid only on iBGP and is discarded when received from an external peer. */
   internal: boolean
 }>
 
@@ -66,7 +66,7 @@ function rule(name: AttributeName, flags: number, allows: AttributeRule['allows'
   return { name, flags, allows, treatment: 'treatAsWithdraw', subcode, internal: false, ...details } as const
 }
 
-/** Only AS_PATH and ATOMIC_AGGREGATE may be empty (RFC 7606 §4). */
+/** Length validators. Only AS_PATH and ATOMIC_AGGREGATE may be empty (RFC 7606 §4). */
 const exactly = (bytes: number) => (length: number) => length === bytes
 const severalOf = (bytes: number) => (length: number) => length > 0 && length % bytes === 0
 const atLeast = (bytes: number) => (length: number) => length >= bytes
@@ -83,7 +83,7 @@ const RULES: readonly AttributeRule[] = [
   rule('communities', TRANSITIVE, severalOf(4)),
   rule('originatorId', NON_TRANSITIVE, exactly(4), { internal: true }),
   rule('clusterList', NON_TRANSITIVE, severalOf(4), { internal: true }),
-  // A wrong length of these two ends the session; multiprotocol.ts checks it.
+  // A wrong length of these two attributes resets the session, so multiprotocol.ts validates it.
   rule('mpReach', NON_TRANSITIVE, atLeast(0)),
   rule('mpUnreach', NON_TRANSITIVE, atLeast(0)),
   rule('extendedCommunities', TRANSITIVE, severalOf(8)),
@@ -94,12 +94,12 @@ const RULES: readonly AttributeRule[] = [
 ]
 const BY_CODE = new Map(RULES.map((entry) => [CODES[entry.name] as number, entry]))
 
-/** The rule for an attribute; undefined: unknown attribute. */
+/** Returns the validation rule for a path attribute type code, or undefined if the attribute is unknown. */
 export function ruleOf(code: number): AttributeRule | undefined {
   return BY_CODE.get(code)
 }
 
-/** The flags that the attribute is sent with. */
+/** Returns the flags with which a path attribute is sent. */
 export function flagsOf(name: AttributeName): number {
   return BY_CODE.get(CODES[name])?.flags ?? 0
 }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Encodes path attributes for one peer's dialect, in ascending order of their codes (RFC 4271 §5). */
+/**
+ * Encodes BGP path attributes for one peer's negotiated codec options, in ascending order of type code (RFC 4271 §5).
+ */
 import type { Ip } from '../../lib/ip.ts'
 import { ipBytes } from '../../lib/ip-bytes.ts'
 import { AS_TRANS, as4PathOf, encodeAsPath } from './as-path.ts'
@@ -7,14 +9,14 @@ import { type AttributeName, CODES, FLAGS, flagsOf } from './attribute-table.ts'
 import type { Attributes, Dialect } from './message.ts'
 
 const ORIGINS: Readonly<Record<NonNullable<Attributes['origin']>, number>> = { igp: 0, egp: 1, incomplete: 2 }
-/** The longest value whose length fits in one byte. */
+/** Maximum size in bytes of an attribute value whose length fits in one byte, without the Extended Length flag. */
 export const SHORT_BYTES = 255
 
 type Piece = Readonly<{ code: number; bytes: Uint8Array }>
 
 /**
- * All attributes except those that contain prefixes. `nextHop` is the NEXT_HOP for IPv4 prefixes in the old field, or
- * null if there are none. Unset attributes are left out: the caller sets the mandatory ones.
+ * Encodes all path attributes except MP_REACH_NLRI and MP_UNREACH_NLRI. `nextHop` is the NEXT_HOP for prefixes in the
+ * IPv4 NLRI field, or null if there are none. Unset attributes are omitted, so the caller must set the mandatory ones.
  */
 export function attributeBytes(attributes: Attributes, nextHop: Ip | null, dialect: Dialect): Uint8Array {
   const known = knownValues(attributes, nextHop, dialect)
@@ -46,7 +48,10 @@ function knownValues(attributes: Attributes, nextHop: Ip | null, dialect: Dialec
   ]
 }
 
-/** RFC 6793 §4.2.2: an old speaker gets AS_TRANS, and AS4_PATH for the speakers behind it. */
+/**
+ * Encodes the AS path. A 2-octet AS speaker receives AS_TRANS in AS_PATH, plus AS4_PATH for the speakers behind it (RFC
+ * 6793 §4.2.2).
+ */
 function pathValues(asPath: Attributes['asPath'], { fourOctetAs }: Dialect): readonly Value[] {
   if (asPath === undefined) return []
   if (fourOctetAs) return [['asPath', encodeAsPath(asPath, 4)]]
@@ -80,12 +85,12 @@ function wordBytes(words: readonly number[]): Uint8Array {
   return bytes
 }
 
-/** An attribute with its header. The length takes two bytes only if one is not enough. */
+/** Encodes a path attribute with its header. Uses the extended length only if one byte is not enough. */
 function withHead(code: number, flags: number, value: Uint8Array): Uint8Array {
   return Buffer.concat([attributeHead(code, flags, value.length), value])
 }
 
-/** The header of an attribute with a value of `length` bytes. */
+/** Encodes the flags, type code and length of a path attribute whose value has `length` bytes. */
 export function attributeHead(code: number, flags: number, length: number): Uint8Array {
   const kind = flags & ~FLAGS.extendedLength
   if (length <= SHORT_BYTES) return Uint8Array.of(kind, code, length)

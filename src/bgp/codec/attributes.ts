@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decodes the path attributes of an UPDATE (RFC 4271 §4.3) and finds their flaws (RFC 7606 §3 and §4). Each attribute
- * is
+ * Decodes the path attributes of an UPDATE (RFC 4271 §4.3) and classifies their errors (RFC 7606 §3 and §4). Each
+ * attribute has this layout, with sizes in bytes:
  *
- *    flags 1 | code 1 | length 1, or 2 with the extended length flag | value
+ *     flags 1 | code 1 | length 1, or 2 with the extended length flag | value
  *
- * The cost is linear in the number of bytes, for any input.
+ * Decoding takes linear time for any input.
  */
 import { AS_TRANS, uniteAsPaths, withoutConfederation } from './as-path.ts'
 import { type Draft, isHost, readAttribute } from './attribute-read.ts'
@@ -17,10 +17,15 @@ import { readReach, readUnreach, type Unread } from './multiprotocol.ts'
 type RawAttribute = Readonly<{ flags: number; code: number; value: Uint8Array; whole: Uint8Array }>
 type Unknown = NonNullable<Attributes['unknown']>[number]
 
-/** `present` has the codes of all attributes in the message; `draft` lacks those with a flaw. */
+/**
+ * Result of decoding the path attributes of an UPDATE. `present` has the type codes of all attributes in the message,
+ * and `draft` has the values of the valid ones.
+ */
 export type ReadAttributes = Readonly<{ draft: Draft; present: ReadonlySet<number> }>
 
-/** Reads the attributes field. Flaws are added to `flaws`, and reading goes on after them. */
+/**
+ * Decodes the path attributes field of an UPDATE. Adds attribute errors to `errors` and continues decoding after them.
+ */
 export function readAttributes(bytes: Uint8Array, dialect: Dialect, flaws: Flaws): ReadAttributes {
   const draft: Draft = {}
   const unknown: Unknown[] = []
@@ -39,7 +44,10 @@ export function readAttributes(bytes: Uint8Array, dialect: Dialect, flaws: Flaws
   return { draft, present }
 }
 
-/** §4: a truncated attribute ends the field. The length of the field still says where the prefixes begin. */
+/**
+ * Yields the raw attributes of the field. A truncated attribute ends the iteration, but the field length still locates
+ * the NLRI (RFC 7606 §4).
+ */
 function* split(bytes: Uint8Array, flaws: Flaws): Generator<RawAttribute> {
   for (let at = 0; at < bytes.length; ) {
     const [flags, code, high, low] = [bytes[at] ?? 0, bytes[at + 1] ?? 0, bytes[at + 2] ?? 0, bytes[at + 3] ?? 0]
@@ -57,7 +65,10 @@ function* split(bytes: Uint8Array, flaws: Flaws): Generator<RawAttribute> {
   }
 }
 
-/** §3 g: the first of two equal attributes counts. Two lists of prefixes end the session. */
+/**
+ * Returns the error for a duplicate attribute. The first occurrence applies, but a duplicate MP_REACH_NLRI or
+ * MP_UNREACH_NLRI resets the session (RFC 7606 §3 g).
+ */
 function repeated({ code, whole }: RawAttribute): Flaw {
   const prefixes = code === CODES.mpReach || code === CODES.mpUnreach
   const treatment = prefixes ? 'reset' : 'attributeDiscard'
@@ -77,12 +88,13 @@ function takeKnown(raw: RawAttribute, rule: AttributeRule, reading: Reading): vo
   const { draft, unknown, dialect, flaws } = reading
   const { name } = rule
   if (rule.internal && !dialect.internal) return flaws.add(discarded(`${name} from an external peer`))
-  // RFC 6793 §4.1: these have no meaning between two speakers with four-octet AS numbers.
+  // RFC 6793 §4.1: these attributes are meaningless between two speakers that support 4-octet AS numbers.
   const forOldSpeakers = name === 'as4Path' || name === 'as4Aggregator'
   if (forOldSpeakers && dialect.fourOctetAs) return flaws.add(discarded(`${name} from a speaker of four octets`))
   const complain = (subcode: number, why: string, treatment: Treatment = rule.treatment): void =>
     flaws.add({ treatment, subcode, data: raw.whole, why: `${name}: ${why}` })
-  // §3 c: wrong flags always withdraw the routes. The prefixes are still read, because they are to be withdrawn.
+  // RFC 7606 §3 c: wrong flags always cause treat-as-withdraw. The prefixes are still decoded so that they can be
+  // withdrawn.
   const flagsWrong = (raw.flags & KIND_FLAGS) !== rule.flags
   if (flagsWrong) complain(SUBCODES.flags, `flags ${raw.flags.toString(16)}`, 'treatAsWithdraw')
   if (name === 'mpReach' || name === 'mpUnreach') return takePrefixes(raw, name, reading)
@@ -115,7 +127,10 @@ function takePrefixes(raw: RawAttribute, name: 'mpReach' | 'mpUnreach', { draft,
   flaws.add({ treatment: 'treatAsWithdraw', ...complaint, why: `${name}: the next hop is no address of a host` })
 }
 
-/** RFC 6793 §4.2.3: with an AGGREGATOR other than AS_TRANS, AS4_AGGREGATOR and AS4_PATH are out of date and ignored. */
+/**
+ * Merges AS4_AGGREGATOR and AS4_PATH into AGGREGATOR and AS_PATH. If AS4_AGGREGATOR accompanies an AGGREGATOR other
+ * than AS_TRANS, both AS4 attributes are outdated and ignored (RFC 6793 §4.2.3).
+ */
 function unite(draft: Draft): void {
   const { as4Path, as4Aggregator } = draft
   delete draft.as4Path

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Capabilities of an OPEN (RFC 5492): code, length and value each. A capability that violates its RFC is kept as
- * `unknown` and has no effect. A wrong length of `multiprotocol` or `fourOctetAs` is an error, because these two decide
- * how later messages are read.
+ * Encodes and decodes the capabilities of an OPEN (RFC 5492), each a code, a length and a value. A capability that
+ * violates its RFC is kept as `unknown` and has no effect. A wrong length of `multiprotocol` or `fourOctetAs` is an
+ * error, because these two determine how later messages are decoded.
  */
 import { afiOf, familyOf, UNICAST } from './family.ts'
 import type { Capability, GracefulRestart } from './message.ts'
@@ -19,14 +19,17 @@ const CAPABILITY_CODES = {
   hostname: 73,
   softwareVersion: 75,
 } as const
-/** §3 of RFC 8950: AFI, SAFI and the AFI of the next hop, two bytes each. */
+/** Size of one extended next hop entry: AFI, SAFI and next hop AFI, two bytes each (RFC 8950 §3). */
 const EXTENDED_NEXT_HOP_BYTES = 6
-/** draft-walton-bgp-hostname-capability and draft-abraitis-bgp-version-capability. */
+/**
+ * Maximum length in bytes of a hostname, domain or software version (draft-walton-bgp-hostname-capability,
+ * draft-abraitis-bgp-version-capability).
+ */
 const LONGEST_NAME_BYTES = 64
 
 /**
- * The capabilities that one code and value contain: usually one, several for extended next hops, or none if all their
- * families are unknown. Null: malformed, and the session must not start.
+ * Decodes one capability code and value. The result usually has one element; an extended next hop capability yields one
+ * per known family, possibly none. Returns null if the capability is malformed and the OPEN must be rejected.
  */
 export function decodeCapability(code: number, value: Uint8Array): Capability[] | null {
   const view = new DataView(value.buffer, value.byteOffset, value.byteLength)
@@ -41,8 +44,8 @@ export function decodeCapability(code: number, value: Uint8Array): Capability[] 
 }
 
 /**
- * The names of the known capabilities in the data of a NOTIFICATION 2/7 (RFC 5492 §5); `multiprotocol` is named by its
- * family. Values may be missing, as some peers send the code only.
+ * Returns the names of the known capabilities in the data of an Unsupported Capability NOTIFICATION (2/7, RFC 5492 §5).
+ * A multiprotocol capability is named by its family. Tolerates missing values, because some peers send only the code.
  */
 export function listedCapabilities(data: Uint8Array): string[] {
   const names = new Set<string>()
@@ -108,7 +111,9 @@ function decodeVersion(value: Uint8Array): Capability[] | null {
   return [{ type: 'softwareVersion', version: readText(value.subarray(1, 1 + length)) }]
 }
 
-/** Encodes all capabilities, without the parameter around them. All next hop families share one capability. */
+/**
+ * Encodes capabilities without the enclosing optional parameter. All extended next hop families share one capability.
+ */
 export function encodeCapabilities(capabilities: readonly Capability[]): Uint8Array {
   const parts: Uint8Array[] = []
   const firstNextHop = capabilities.find(({ type }) => type === 'extendedNextHop')
@@ -165,8 +170,9 @@ const FAMILY_BYTES = 4
 const MAX_RESTART_SECONDS = 0xfff
 
 /**
- * The graceful restart capability (RFC 4724 §3, N bit RFC 8538 §2): four bits of flags, twelve bits of seconds, then
- * AFI, SAFI and flags for each family. Null: invalid length. Unknown families are left out.
+ * Decodes the graceful restart capability (RFC 4724 §3, N bit from RFC 8538 §2): four flag bits, twelve bits of restart
+ * time in seconds, then AFI, SAFI and flags for each family. Omits unknown families, and returns null if the length is
+ * invalid.
  */
 function decodeGracefulRestart(value: Uint8Array): Capability[] | null {
   if (value.length < HEAD_BYTES || (value.length - HEAD_BYTES) % FAMILY_BYTES !== 0) return null
@@ -182,7 +188,7 @@ function decodeGracefulRestart(value: Uint8Array): Capability[] | null {
   return [{ type: 'gracefulRestart', restarting, notification, restartSeconds, families }]
 }
 
-/** Encodes the value. Restart times above 4,095 s are sent as 4,095 s. */
+/** Encodes the value of the graceful restart capability. The restart time is capped at 4,095 s. */
 function encodeGracefulRestart({ restarting, notification, restartSeconds, families }: GracefulRestart) {
   const seconds = Math.min(restartSeconds, MAX_RESTART_SECONDS)
   const flags = (restarting ? RESTARTING : 0) | (notification ? NOTIFICATION : 0)

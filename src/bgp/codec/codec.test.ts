@@ -70,7 +70,7 @@ function notice(code: number, subcode: number, data: Uint8Array, reason = ''): M
 
 const refresh = { type: 'routeRefresh', safi: 1 } as const
 
-/** The expected messages, by name of the vector. */
+/** Expected decoded messages, by test vector name. */
 const MEANINGS: Readonly<Record<string, Message>> = {
   'open of ExaBGP, AS numbers of two octets': {
     type: 'open',
@@ -200,7 +200,7 @@ const MEANINGS: Readonly<Record<string, Message>> = {
     atomicAggregate: true,
     aggregator: { asn: 64502, address: routerId(2) },
   }),
-  // An IPv6 address that contains an IPv4 one stays an IPv6 address.
+  // An IPv4-mapped IPv6 address must remain an IPv6 address.
   'FRR, IPv6 with an IPv4 next hop': reached(
     { family: 'ipv6', nextHops: [{ family: 'ipv6', bits: 0xffff_0a09_0002n }], prefixes: [cidr('2001:db8:c::/48')] },
     FRR_HOP,
@@ -232,7 +232,7 @@ const MEANINGS: Readonly<Record<string, Message>> = {
 }
 for (const { name, asBytes, hex, ours } of VECTORS) {
   const dialect = asBytes === 4 ? FOUR_OCTETS : TWO_OCTETS
-  test(`${name}: read, and written`, () => {
+  test(`BGP codec decodes and re-encodes the test vector: ${name}`, () => {
     const message = decode(messageOf(hex), dialect)
     assert.deepEqual(message, MEANINGS[name])
     assert(!('malformed' in message))
@@ -241,11 +241,11 @@ for (const { name, asBytes, hex, ours } of VECTORS) {
   })
 }
 
-test('every vector has a meaning, and the other way round', () => {
+test('BGP test vectors and expected messages have the same names', () => {
   assert.deepEqual(VECTORS.map(({ name }) => name).toSorted(), Object.keys(MEANINGS).toSorted())
 })
 
-test('cut short at any byte, a message ends the session by its length', () => {
+test('decodeBgpMessage reports Bad Message Length for a message truncated at any byte', () => {
   for (const { hex } of VECTORS) {
     const bytes = messageOf(hex)
     for (let length = 0; length < bytes.length; length++) {
@@ -256,7 +256,7 @@ test('cut short at any byte, a message ends the session by its length', () => {
   }
 })
 
-test('cut short at any byte, and with the right length, a body gives a value', () => {
+test('decodeBgpMessage never throws on a truncated body with a consistent header length', () => {
   const outcomes = new Set<string>()
   for (const { hex, asBytes } of VECTORS) {
     const bytes = messageOf(hex)
@@ -266,7 +266,7 @@ test('cut short at any byte, and with the right length, a body gives a value', (
       if ('malformed' in answer) outcomes.add(`${answer.malformed.code}/${answer.malformed.subcode}`)
       else {
         outcomes.add(answer.type)
-        // A truncated UPDATE may be a valid one, but never has more in it.
+        // A truncated UPDATE may still be valid, but must never contain more than the original.
         if (answer.type === 'update') assert(answer.reach.length + answer.unreach.length <= 1)
       }
     }
@@ -274,8 +274,8 @@ test('cut short at any byte, and with the right length, a body gives a value', (
   assert.deepEqual(outcomes, new Set(['1/2', '2/0', '3/1', '3/10', 'update', 'notification']))
 })
 
-test('nothing of a message lies in the memory that it came in', () => {
-  // Two attributes that are kept undecoded.
+test('decodeBgpMessage returns messages that do not alias the input buffer', () => {
+  // This UPDATE has two attributes that are kept undecoded.
   const unread = updateAround('40010100 400200 4003040a090002 c010080002fbf600000001 c06301aa', '18 c00002')
   const all = VECTORS.map(({ hex, asBytes }) => [messageOf(hex), asBytes === 4 ? FOUR_OCTETS : TWO_OCTETS] as const)
   for (const [bytes, dialect] of [...all, [unread, FOUR_OCTETS] as const]) {
@@ -286,48 +286,48 @@ test('nothing of a message lies in the memory that it came in', () => {
   }
 })
 
-/** The header as hexadecimal, then the message. */
+/** Each case has a name, the message in hex, and the expected error code/subcode and data. */
 const MALFORMED: [string, string, string, string][] = [
   ['nothing', '', '1/2', ''],
-  ['a marker with a 0 at its end', `${'ff'.repeat(15)}00 0013 04`, '1/1', ''],
+  ['a marker that ends with a zero byte', `${'ff'.repeat(15)}00 0013 04`, '1/1', ''],
   ['a marker of zeros', `${'00'.repeat(16)} 0013 04`, '1/1', ''],
   ['length 0', `${'ff'.repeat(16)} 0000 04`, '1/2', '0000'],
   ['length 18', `${'ff'.repeat(16)} 0012 04`, '1/2', '0012'],
   ['length 4097', `${'ff'.repeat(16)} 1001 02`, '1/2', '1001'],
   ['length 65535', `${'ff'.repeat(16)} ffff 02`, '1/2', 'ffff'],
-  ['more bytes than the length', `${'ff'.repeat(16)} 0013 04 00`, '1/2', '0013'],
+  ['more bytes than the header length', `${'ff'.repeat(16)} 0013 04 00`, '1/2', '0013'],
   ['length 0 of type 0', `${'ff'.repeat(16)} 0000 00`, '1/2', '0000'],
   ['type 0', `${'ff'.repeat(16)} 0013 00`, '1/3', '00'],
   ['type 6', `${'ff'.repeat(16)} 0013 06`, '1/3', '06'],
   ['type 255', `${'ff'.repeat(16)} 0013 ff`, '1/3', 'ff'],
-  ['a KEEPALIVE with a byte in it', `${'ff'.repeat(16)} 0014 04 00`, '1/2', '0014'],
+  ['a KEEPALIVE with a body', `${'ff'.repeat(16)} 0014 04 00`, '1/2', '0014'],
   ['an OPEN of 28 bytes', `${'ff'.repeat(16)} 001c 01 04fbf6005a0a090002`, '1/2', '001c'],
   ['an UPDATE of 22 bytes', `${'ff'.repeat(16)} 0016 02 000000`, '1/2', '0016'],
   ['a NOTIFICATION of 20 bytes', `${'ff'.repeat(16)} 0014 03 06`, '1/2', '0014'],
   ['a ROUTE-REFRESH of 22 bytes', `${'ff'.repeat(16)} 0016 05 000100`, '1/2', '0016'],
-  ['a begin of a refresh with a byte more', `${'ff'.repeat(16)} 0018 05 0001 01 01 00`, '7/1', ''],
-  ['an end of a refresh with filters', `${'ff'.repeat(16)} 001b 05 0001 02 01 01 40 0000`, '7/1', ''],
+  ['a Beginning of Route Refresh with an extra byte', `${'ff'.repeat(16)} 0018 05 0001 01 01 00`, '7/1', ''],
+  ['an End of Route Refresh with route filters', `${'ff'.repeat(16)} 001b 05 0001 02 01 01 40 0000`, '7/1', ''],
 ]
 for (const [name, hex, expected, data] of MALFORMED) {
-  test(`${name} is answered with ${expected}`, () => {
+  test(`decodeBgpMessage rejects ${name} with NOTIFICATION ${expected}`, () => {
     const answer = decode(fromHex(hex), FOUR_OCTETS)
     assert('malformed' in answer)
     const { code, subcode } = answer.malformed
     assert.equal(`${code}/${subcode}`, expected)
-    // RFC 7313 §5: the data is the message itself.
+    // RFC 7313 §5: the error data is the complete message.
     assert.equal(toHex(answer.malformed.data), toHex(code === 7 ? fromHex(hex) : fromHex(data)))
     assert.notEqual(answer.malformed.why, '')
   })
 }
 
-test('filters behind a plain refresh are not looked at, and an unknown subtype is told', () => {
+test('decodeBgpMessage ignores route filters in a ROUTE-REFRESH and passes an unknown subtype through', () => {
   const plain = decode(messageAround(5, '0001 00 01 01 40 0000'), FOUR_OCTETS)
   assert.deepEqual(plain, { ...refresh, afi: 1, family: 'ipv4', subtype: 0 })
   const odd = decode(messageAround(5, '0019 07 46'), FOUR_OCTETS)
   assert.deepEqual(odd, { type: 'routeRefresh', afi: 25, safi: 70, family: null, subtype: 7 })
 })
 
-test('with extended messages an UPDATE may have 65,535 bytes, an OPEN and a KEEPALIVE 4,096 (RFC 8654)', () => {
+test('extended messages allow an UPDATE of 65,535 bytes but keep OPEN and KEEPALIVE at 4,096 (RFC 8654)', () => {
   const extended = { ...FOUR_OCTETS, maxBytes: 65_535 }
   const prefixes = new Uint8Array(65_535 - 19)
   prefixes[0] = (prefixes.length - 4) >> 8
@@ -342,7 +342,7 @@ test('with extended messages an UPDATE may have 65,535 bytes, an OPEN and a KEEP
   }
 })
 
-test('a message longer than the peer takes is a bug, not sent', () => {
+test('encodeBgpMessage throws if a message exceeds the negotiated maximum size', () => {
   const prefixes = Array.from({ length: 1100 }, () => cidr('192.0.2.0/24'))
   assert.throws(
     () => encode({ ...update, unreach: [{ family: 'ipv4', prefixes }] }, FOUR_OCTETS),

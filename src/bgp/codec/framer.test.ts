@@ -8,7 +8,7 @@ import type { Malformed } from './message.ts'
 
 const PLAIN = 4096
 
-/** All waiting messages, and the error that ended the stream. */
+/** Returns all buffered messages as hex, followed by the error that ended the stream, if any. */
 function drain(framer: Framer, maxBytes = PLAIN): (string | Malformed)[] {
   const found: (string | Malformed)[] = []
   for (let next = framer.next(maxBytes); next !== null; next = framer.next(maxBytes)) {
@@ -22,7 +22,7 @@ const messages = VECTORS.map(({ hex }) => toHex(messageOf(hex)))
 const stream = Uint8Array.from(Buffer.from(messages.join(''), 'hex'))
 
 for (const size of [1, 2, 18, 19, 20, 4095, 65_536]) {
-  test(`messages come out whole from pieces of ${size}`, () => {
+  test(`BgpMessageFramer reassembles messages from chunks of ${size} bytes`, () => {
     const framer = new Framer()
     const found: (string | Malformed)[] = []
     for (let at = 0; at < stream.length; at += size) {
@@ -34,7 +34,7 @@ for (const size of [1, 2, 18, 19, 20, 4095, 65_536]) {
   })
 }
 
-test('pieces that end anywhere are not asked for until they end a message', () => {
+test('BgpMessageFramer returns null until a message that is split at any byte is complete', () => {
   const [message = ''] = messages
   for (let cut = 0; cut < message.length / 2; cut++) {
     const framer = new Framer()
@@ -45,7 +45,7 @@ test('pieces that end anywhere are not asked for until they end a message', () =
   }
 })
 
-test('1,000 messages in one segment', () => {
+test('BgpMessageFramer splits a segment with 1,000 messages', () => {
   const framer = new Framer()
   const keepalive = messageAround(4, '')
   framer.push(Buffer.concat(Array.from({ length: 1000 }, () => keepalive)))
@@ -55,7 +55,7 @@ test('1,000 messages in one segment', () => {
   )
 })
 
-test('what waits is not written over, nor is what came', () => {
+test("BgpMessageFramer overwrites neither pending bytes nor the caller's buffers", () => {
   const framer = new Framer()
   const first = stream.slice(0, 30)
   framer.push(first)
@@ -65,7 +65,7 @@ test('what waits is not written over, nor is what came', () => {
   assert.deepEqual(drain(framer), messages)
 })
 
-test('a long message byte by byte costs no more than twice its bytes of memory at a time', () => {
+test('BgpMessageFramer buffers at most twice the size of a message that arrives byte by byte', () => {
   const framer = new Framer()
   const long = messageAround(2, new Uint8Array(65_535 - 19))
   let found: Uint8Array | Malformed | null = null
@@ -89,7 +89,7 @@ const LENGTHS: [string, number, number, boolean][] = [
   ['65535 with extended messages', 65_535, 65_535, true],
 ]
 for (const [name, length, maxBytes, waits] of LENGTHS) {
-  test(`length ${name} ${waits ? 'is waited for' : 'is told before more is read'}`, () => {
+  test(`BgpMessageFramer given a header with length ${name} ${waits ? 'waits for the body' : 'reports an error without waiting for the body'}`, () => {
     const framer = new Framer()
     framer.push(Uint8Array.of(...new Uint8Array(16).fill(255), length >> 8, length & 255, 2))
     const next = framer.next(maxBytes)
@@ -98,7 +98,7 @@ for (const [name, length, maxBytes, waits] of LENGTHS) {
   })
 }
 
-test('where messages begin is unknown after a wrong marker, and stays so', () => {
+test('BgpMessageFramer keeps returning the error after an invalid marker', () => {
   const framer = new Framer()
   framer.push(stream.slice(1))
   for (let times = 0; times < 2; times++) {
@@ -108,7 +108,7 @@ test('where messages begin is unknown after a wrong marker, and stays so', () =>
   }
 })
 
-test('the size that is allowed may change between two messages of one segment', () => {
+test('BgpMessageFramer allows the maximum size to change between two messages of one segment', () => {
   const framer = new Framer()
   framer.push(Buffer.concat([messageAround(4, ''), messageAround(2, new Uint8Array(5000))]))
   assert(framer.next(PLAIN) instanceof Uint8Array)

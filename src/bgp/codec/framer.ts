@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Splits a stream of bytes into BGP messages. The caller asks for one message at a time, because an OPEN changes how
- * the bytes after it are read, even in the same segment.
+ * Splits a TCP byte stream into BGP messages. The caller fetches one message at a time, because an OPEN changes how the
+ * following bytes are decoded, even within one segment.
  */
 import { checkHeader, HEADER_BYTES } from './header.ts'
 import type { Malformed } from './message.ts'
@@ -13,7 +13,7 @@ export class Framer {
   #start = 0
   #end = 0
 
-  /** Takes bytes from the socket. The caller must not change them afterwards. */
+  /** Appends bytes received from the socket. The caller must not modify them afterwards. */
   push(bytes: Uint8Array): void {
     const waiting = this.pendingBytes
     if (waiting === 0) {
@@ -27,14 +27,15 @@ export class Framer {
     this.#end += bytes.length
   }
 
-  /** Bytes that `next` has not returned yet. */
+  /** Number of buffered bytes that `next` has not returned yet. */
   get pendingBytes(): number {
     return this.#end - this.#start
   }
 
   /**
-   * The next whole message with its header; null: more bytes are needed. `maxBytes` is the dialect's. After a malformed
-   * message the message boundaries are lost, and every further call returns the same error.
+   * Returns the next complete BGP message including its header, or null if more bytes are needed. `maxBytes` is the
+   * negotiated maximum message size. After a malformed header the message boundaries are lost, and every further call
+   * returns the same error.
    */
   next(maxBytes: number): Uint8Array | Malformed | null {
     const waiting = this.#buffer.subarray(this.#start, this.#end)
@@ -44,7 +45,7 @@ export class Framer {
     const length = ((waiting[16] ?? 0) << 8) | (waiting[17] ?? 0)
     if (waiting.length < length) return null
     this.#start += length
-    // An idle connection keeps no buffer.
+    // Release the buffer so that an idle connection holds no memory.
     if (this.#start === this.#end) this.#reset()
     return waiting.subarray(0, length)
   }
@@ -55,7 +56,10 @@ export class Framer {
     this.#end = 0
   }
 
-  /** Doubles the needed size, so that each byte is copied a constant number of times. Copies the caller's bytes. */
+  /**
+   * Copies the pending bytes into a new buffer of twice the needed size, so that each byte is copied a constant number
+   * of times. The caller's buffer is never written to.
+   */
   #grow(needed: number): void {
     const wider = new Uint8Array(needed * 2)
     wider.set(this.#buffer.subarray(this.#start, this.#end))

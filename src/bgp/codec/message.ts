@@ -1,28 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
-/** BGP messages (RFC 4271 §4) as values. The state machine decides what a message means for the session. */
+/**
+ * Defines the types of decoded BGP messages (RFC 4271 §4). The state machine decides what a message means for the
+ * session.
+ */
 import type { Ip } from '../../lib/ip.ts'
 import type { Cidr } from '../../lib/prefix.ts'
 
-/** The supported address families: AFI 1 and 2 with SAFI 1 (unicast). */
+/** Supported BGP address families: AFI 1 and 2 with SAFI 1 (unicast). */
 export type AddressFamily = 'ipv4' | 'ipv6'
 
-/** One capability of an OPEN (RFC 5492). `unknown` keeps unsupported ones for the log. */
+/** One capability of a BGP OPEN (RFC 5492). Unsupported capabilities are kept as `unknown` for logging. */
 export type Capability =
   | Readonly<{ type: 'multiprotocol'; family: AddressFamily }>
   | Readonly<{ type: 'otherFamily'; afi: number; safi: number }>
   | Readonly<{ type: 'routeRefresh' }>
   | Readonly<{ type: 'enhancedRouteRefresh' }>
-  /** RFC 8950: prefixes of `family` with an IPv6 next hop. */
+  /** Prefixes of `family` may have an IPv6 next hop (RFC 8950). */
   | Readonly<{ type: 'extendedNextHop'; family: AddressFamily }>
   | Readonly<{ type: 'extendedMessage' }>
   | GracefulRestart
   | Readonly<{ type: 'fourOctetAs'; asn: number }>
-  /** draft-walton-bgp-hostname: FQDN, only for people. */
+  /** FQDN of the speaker, used only for display (draft-walton-bgp-hostname). */
   | Readonly<{ type: 'hostname'; host: string; domain: string }>
   | Readonly<{ type: 'softwareVersion'; version: string }>
   | Readonly<{ type: 'unknown'; code: number; value: Uint8Array }>
 
-/** RFC 4724 §3, RFC 8538 (`notification` is the N bit). */
+/** Graceful restart capability of a BGP OPEN (RFC 4724 §3). `notification` is the N bit of RFC 8538. */
 export type GracefulRestart = Readonly<{
   type: 'gracefulRestart'
   restarting: boolean
@@ -33,10 +36,10 @@ export type GracefulRestart = Readonly<{
 
 export type Open = Readonly<{
   type: 'open'
-  /** The 2-octet field; 23456 (AS_TRANS) if the number needs four. */
+  /** The 2-octet My Autonomous System field. It is 23456 (AS_TRANS) if the AS number needs four octets. */
   asn: number
   holdSeconds: number
-  /** An IPv4 address as a number (RFC 6286: anything but 0). */
+  /** BGP identifier: an IPv4 address as a non-zero number (RFC 6286). */
   routerId: number
   capabilities: readonly Capability[]
 }>
@@ -44,37 +47,39 @@ export type Open = Readonly<{
 export type Segment = Readonly<{ type: 'sequence' | 'set' | 'confedSequence' | 'confedSet'; asns: readonly number[] }>
 
 /**
- * Attributes of a route, without its next hops, which are in `Reach`. Absent fields are unset. Unknown transitive
- * attributes are kept with their flags, sorted by code.
+ * Path attributes of a BGP route, except for its next hops, which are in `ReachableNlri`. Absent attributes are
+ * undefined. Unknown transitive attributes are kept with their flags, sorted by type code.
  */
 export type Attributes = Readonly<{
   origin?: 'igp' | 'egp' | 'incomplete'
-  /** AS4_PATH is already merged into it (RFC 6793 §4.2.3). */
+  /** AS_PATH, with any AS4_PATH already merged into it (RFC 6793 §4.2.3). */
   asPath?: readonly Segment[]
   med?: number
   localPref?: number
   atomicAggregate?: true
   aggregator?: Readonly<{ asn: number; address: number }>
-  /** RFC 1997, ascending. */
+  /** Standard communities (RFC 1997) in ascending order. */
   communities?: readonly number[]
   originatorId?: number
   clusterList?: readonly number[]
-  /** RFC 8092 as `A:B:C`. */
+  /** Large communities (RFC 8092) as `A:B:C`. */
   largeCommunities?: readonly string[]
   unknown?: readonly Readonly<{ flags: number; code: number; value: Uint8Array }>[]
 }>
 
 /**
- * Routes of one family with the same next hop. If `nextHops` has two entries, the second is link-local (RFC 2545 §3).
- * IPv4 prefixes may have IPv6 next hops (RFC 8950). An IPv4 next hop of IPv6 prefixes is sent as ::ffff:a.b.c.d.
+ * Announced prefixes of one address family that share a next hop. If `nextHops` has two entries, the second is
+ * link-local (RFC 2545 §3). IPv4 prefixes may have IPv6 next hops (RFC 8950). An IPv4 next hop for IPv6 prefixes is
+ * sent as ::ffff:a.b.c.d.
  */
 export type Reach = Readonly<{ family: AddressFamily; nextHops: readonly Ip[]; prefixes: readonly Cidr[] }>
 export type Unreach = Readonly<{ family: AddressFamily; prefixes: readonly Cidr[] }>
 
 /**
- * An UPDATE. `reach` and `unreach` cover the old IPv4 fields and the multiprotocol attributes (RFC 4760): at most one
- * `reach` from each, and one `unreach` per family. All have prefixes, and only negotiated families occur. A prefix in
- * both is reachable: apply `unreach` first (RFC 4271 §4.3). With `endOfRib` all else is empty (RFC 4724 §2).
+ * A BGP UPDATE message. `reach` and `unreach` cover both the IPv4 fields of RFC 4271 and the multiprotocol attributes
+ * of RFC 4760: there is at most one `reach` entry from each, and one `unreach` entry per family. Every entry has
+ * prefixes, and only negotiated families occur. A prefix in both lists is reachable, so apply `unreach` first (RFC 4271
+ * §4.3). If `endOfRib` is set, everything else is empty (RFC 4724 §2).
  */
 export type Update = Readonly<{
   type: 'update'
@@ -83,15 +88,16 @@ export type Update = Readonly<{
   attributes: Attributes
   endOfRib: AddressFamily | null
   /**
-   * The worst flaw that does not end the session (RFC 7606); null: none. Its treatment is already applied: with
+   * Most severe error that does not reset the session (RFC 7606), or null. Its treatment is already applied: with
    * `treatAsWithdraw` all prefixes are in `unreach`, and discarded attributes are absent.
    */
   flaw: Readonly<{ treatment: 'treatAsWithdraw' | 'attributeDiscard'; why: string }> | null
 }>
 
 /**
- * RFC 4271 §4.5. `reason` is the text of RFC 9003 (8203) in a Cease, safe to print on a terminal. It is sent if `data`
- * is empty and the subcode can carry it: administrative shutdown and reset, at most 255 bytes, cut between characters.
+ * A BGP NOTIFICATION message (RFC 4271 §4.5). `reason` is the shutdown communication of a Cease (RFC 9003, formerly
+ * 8203), sanitized for printing on a terminal. It is sent only if `data` is empty and the subcode is Administrative
+ * Shutdown or Administrative Reset, truncated to 255 bytes at a character boundary.
  */
 export type Notification = Readonly<{
   type: 'notification'
@@ -101,7 +107,7 @@ export type Notification = Readonly<{
   reason: string
 }>
 export type Keepalive = Readonly<{ type: 'keepalive' }>
-/** RFC 2918; RFC 7313 for `subtype` other than 0. */
+/** A BGP ROUTE-REFRESH message (RFC 2918). RFC 7313 defines the subtypes other than 0. */
 export type RouteRefresh = Readonly<{
   type: 'routeRefresh'
   afi: number
@@ -112,25 +118,28 @@ export type RouteRefresh = Readonly<{
 
 export type Message = Open | Update | Notification | Keepalive | RouteRefresh
 
-/** The bytes end the session; the fields are the contents of the NOTIFICATION. */
+/**
+ * Decode result for a malformed BGP message, which resets the session. The fields are the contents of the NOTIFICATION
+ * to send.
+ */
 export type Malformed = Readonly<{
   malformed: Readonly<{ code: number; subcode: number; data: Uint8Array; why: string }>
 }>
 
-/** The negotiated properties that affect how messages are encoded and decoded. */
+/** Negotiated capabilities that affect how BGP messages are encoded and decoded. */
 export type Dialect = Readonly<{
-  /** AS numbers have four octets in AS_PATH and AGGREGATOR (RFC 6793). */
+  /** True if AS numbers have four octets in AS_PATH and AGGREGATOR (RFC 6793). */
   fourOctetAs: boolean
   families: ReadonlySet<AddressFamily>
-  /** Families whose IPv4 prefixes may have an IPv6 next hop. */
+  /** Address families whose prefixes may have an IPv6 next hop (RFC 8950). */
   extendedNextHop: ReadonlySet<AddressFamily>
-  /** 4,096, or 65,535 (RFC 8654). */
+  /** Maximum message size in bytes: 4,096, or 65,535 with extended messages (RFC 8654). */
   maxBytes: number
-  /** The peer is in our AS: it may send LOCAL_PREF, ORIGINATOR_ID and CLUSTER_LIST (RFC 7606 §7.5, 7.9, 7.10). */
+  /** True for an iBGP peer, which may send LOCAL_PREF, ORIGINATOR_ID and CLUSTER_LIST (RFC 7606 §7.5, 7.9, 7.10). */
   internal: boolean
 }>
 
-/** The dialect until OPENs were exchanged. */
+/** BGP codec options that apply until the OPEN messages have been exchanged. */
 export const INITIAL_DIALECT: Dialect = {
   fourOctetAs: false,
   families: new Set(['ipv4']),

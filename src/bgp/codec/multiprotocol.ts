@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * MP_REACH_NLRI and MP_UNREACH_NLRI (RFC 4760 §3, §4), with next hops by RFC 2545 §3 and RFC 8950 §3:
+ * Encodes and decodes MP_REACH_NLRI and MP_UNREACH_NLRI (RFC 4760 §3, §4), with next hops as in RFC 2545 §3 and RFC
+ * 8950 §3. Their layouts are, with sizes in bytes:
  *
- *    AFI 2 | SAFI 1 | length 1 | next hop, or global and link-local one | reserved 1 | prefixes
- *    AFI 2 | SAFI 1 | prefixes
+ *     AFI 2 | SAFI 1 | length 1 | next hop, or global and link-local next hops | reserved 1 | prefixes
+ *     AFI 2 | SAFI 1 | prefixes
  */
 import type { Ip } from '../../lib/ip.ts'
 import { asIpv6, ipBytes, readIp } from '../../lib/ip-bytes.ts'
@@ -13,7 +14,10 @@ import { readPrefixes } from './nlri.ts'
 
 const FAMILY_BYTES = 3
 
-/** `ignored`: the family was not negotiated. `unreadable`: the prefixes cannot be determined (RFC 7606 §7.11). */
+/**
+ * Reason why a multiprotocol attribute was not decoded. `ignored` means that its family was not negotiated, and
+ * `unreadable` that its prefixes cannot be determined (RFC 7606 §7.11).
+ */
 export type Unread = Readonly<{ ignored: string }> | Readonly<{ unreadable: string }>
 
 function familyIn(value: Uint8Array, { families }: Dialect): AddressFamily | Unread {
@@ -24,13 +28,13 @@ function familyIn(value: Uint8Array, { families }: Dialect): AddressFamily | Unr
   return { ignored: `AFI ${afi} SAFI ${safi}, which was not negotiated` }
 }
 
-/** Decodes an MP_REACH_NLRI. */
+/** Decodes the value of an MP_REACH_NLRI attribute, or returns why it is ignored or malformed. */
 export function readReach(value: Uint8Array, dialect: Dialect): Reach | Unread {
   const family = familyIn(value, dialect)
   if (typeof family !== 'string') return family
   const length = value[FAMILY_BYTES] ?? 0
   const start = FAMILY_BYTES + 1
-  // The byte after the next hop is reserved, and ignored. It used to count SNPAs (RFC 4760 §3).
+  // The byte after the next hop is reserved and ignored. It formerly held the number of SNPAs (RFC 4760 §3).
   if (start + length + 1 > value.length) return { unreadable: 'a next hop past the end' }
   const nextHops = readNextHops(value.subarray(start, start + length), family, dialect)
   if (nextHops === null) return { unreadable: `a next hop of ${length} bytes for ${family}` }
@@ -47,7 +51,7 @@ function readNextHops(bytes: Uint8Array, family: AddressFamily, { extendedNextHo
   return nextHops
 }
 
-/** Decodes an MP_UNREACH_NLRI. */
+/** Decodes the value of an MP_UNREACH_NLRI attribute, or returns why it is ignored or malformed. */
 export function readUnreach(value: Uint8Array, dialect: Dialect): Unreach | Unread {
   const family = familyIn(value, dialect)
   if (typeof family !== 'string') return family
@@ -55,14 +59,14 @@ export function readUnreach(value: Uint8Array, dialect: Dialect): Unreach | Unre
   return prefixes === null ? { unreadable: 'prefixes too long or cut short' } : { family, prefixes }
 }
 
-/** An MP_REACH_NLRI up to its prefixes. */
+/** Encodes the part of an MP_REACH_NLRI value that precedes the prefixes: AFI, SAFI and next hops. */
 export function reachHead({ family, nextHops }: Pick<Reach, 'family' | 'nextHops'>): Uint8Array {
   const addresses = nextHops.map((nextHop) => ipBytes(family === 'ipv6' ? asIpv6(nextHop) : nextHop))
   const length = addresses.reduce((sum, bytes) => sum + bytes.length, 0)
   return Buffer.concat([unreachHead(family), Uint8Array.of(length), ...addresses, Uint8Array.of(0)])
 }
 
-/** An MP_UNREACH_NLRI up to its prefixes. */
+/** Encodes the part of an MP_UNREACH_NLRI value that precedes the prefixes: AFI and SAFI. */
 export function unreachHead(family: AddressFamily): Uint8Array {
   return Uint8Array.of(0, afiOf(family), UNICAST)
 }

@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Prefixes on the wire (RFC 4271 §4.3): one byte with the length in bits, then as many bytes as those bits need. */
+/**
+ * Encodes and decodes NLRI prefixes (RFC 4271 §4.3): one byte with the length in bits, followed by as many bytes as
+ * those bits need.
+ */
 import { WIDTH } from '../../lib/ip.ts'
 import { readIp } from '../../lib/ip-bytes.ts'
 import type { Cidr } from '../../lib/prefix.ts'
 import type { AddressFamily } from './message.ts'
 
-/** The encoded size of a prefix, in bytes. */
+/** Returns the size in bytes of a prefix in NLRI encoding. */
 export function prefixBytes({ prefixBits }: Cidr): number {
   return 1 + ((prefixBits + 7) >> 3)
 }
 
 /**
- * All prefixes of a field; null: a length is too large for the family, or the last prefix is truncated. Bits beyond the
- * prefix length have no meaning (§4.3) and are dropped.
+ * Decodes all prefixes of an NLRI field. Returns null if a prefix length is too large for the family or the last prefix
+ * is truncated. Bits beyond the prefix length are irrelevant (RFC 4271 §4.3) and are cleared.
  */
 export function readPrefixes(bytes: Uint8Array, family: AddressFamily): Cidr[] | null {
   const prefixes: Cidr[] = []
@@ -30,7 +33,8 @@ function readNetwork(bytes: Uint8Array, family: AddressFamily, prefixBits: numbe
   if (family === 'ipv4') {
     let value = 0
     for (let at = 0; at < 4; at++) value = (value << 8) | (bytes[at] ?? 0)
-    // JavaScript shifts by 32 as by 0. That does no harm: a prefix of 0 bits has no bytes, so `value` is 0.
+    // JavaScript treats a shift by 32 as a shift by 0. That is harmless here: a /0 prefix has no bytes, so `value` is
+    // 0.
     return BigInt((value & (-1 << (32 - prefixBits))) >>> 0)
   }
   const hostBits = BigInt(128 - prefixBits)
@@ -39,7 +43,10 @@ function readNetwork(bytes: Uint8Array, family: AddressFamily, prefixBits: numbe
   return (readIp(whole, 'ipv6').bits >> hostBits) << hostBits
 }
 
-/** Writes a prefix at `at` and returns the position after it. `out` must have room for `prefixBytes(cidr)` bytes. */
+/**
+ * Writes a prefix in NLRI encoding at offset `at` and returns the offset after it. `out` must have space for
+ * `getEncodedPrefixSize(cidr)` bytes.
+ */
 export function writePrefix(out: Uint8Array, at: number, cidr: Cidr): number {
   const { family, first, prefixBits } = cidr
   const bytes = (prefixBits + 7) >> 3
@@ -49,7 +56,8 @@ export function writePrefix(out: Uint8Array, at: number, cidr: Cidr): number {
     for (let index = 0; index < bytes; index++) out[at + 1 + index] = value >>> (24 - 8 * index)
     return at + 1 + bytes
   }
-  // In quarters of 32 bits: bit operations on numbers have no more, and each operation on a bigint allocates.
+  // Work in 32-bit words, because bitwise operations on numbers are limited to 32 bits and every bigint operation
+  // allocates.
   for (let quarter = 0; quarter * 4 < bytes; quarter++) {
     const value = Number(BigInt.asUintN(32, first >> BigInt(96 - 32 * quarter)))
     for (let index = 0; index < 4 && quarter * 4 + index < bytes; index++) {

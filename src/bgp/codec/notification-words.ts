@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Names of the NOTIFICATION codes, after IANA's registry of BGP error codes. */
+/** Formats BGP NOTIFICATION messages with the names from IANA's registry of BGP error codes. */
 import type { Notification } from './message.ts'
 import { CEASE, hardResetCause } from './notification.ts'
 
 type Names = Readonly<{ name: string; subcodes: readonly (string | undefined)[] }>
 
-/** Indexed by code, and by subcode from 0 on. */
+/** Names indexed by error code and then by subcode, both starting at 0. */
 const CODES: readonly (Names | undefined)[] = [
   undefined,
   {
@@ -77,8 +77,8 @@ const CODES: readonly (Names | undefined)[] = [
 ]
 
 /**
- * A NOTIFICATION in words, as in `Cease: administrative shutdown ("moved to rack 4")`. A hard reset names its cause
- * (RFC 8538).
+ * Formats a BGP NOTIFICATION as text, for example `Cease: administrative shutdown ("moved to rack 4")`. A Hard Reset
+ * includes its encapsulated cause (RFC 8538).
  */
 export function notificationWords({ code, subcode, data, reason }: Omit<Notification, 'type'>): string {
   const cause = code === CEASE.code && subcode === CEASE.hardReset ? hardResetCause(data) : null

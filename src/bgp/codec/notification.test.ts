@@ -8,7 +8,7 @@ import { notificationWords } from './notification-words.ts'
 
 const hex = (text: string): string => toHex(new TextEncoder().encode(text))
 
-/** The body of a NOTIFICATION, and its text for people. */
+/** Each case has a NOTIFICATION body in hex and its expected human-readable form. */
 const WORDS: [string, string][] = [
   ['01 01', 'message header error: connection not synchronized'],
   ['01 02 0012', 'message header error: bad message length'],
@@ -25,14 +25,14 @@ const WORDS: [string, string][] = [
   [`06 04 04 ${hex('bye!')}`, 'Cease: administrative reset ("bye!")'],
   [`06 02 04 ${hex('bye! and more')}`, 'Cease: administrative shutdown ("bye!")'],
   [`06 02 ff ${'61'.repeat(255)}`, `Cease: administrative shutdown ("${'a'.repeat(255)}")`],
-  // A text that is longer than the data is ignored (RFC 9003 §4).
+  // A shutdown communication that is longer than the data is ignored (RFC 9003 §4).
   [`06 02 05 ${hex('bye!')}`, 'Cease: administrative shutdown'],
   [`06 02 ff`, 'Cease: administrative shutdown'],
-  // Invalid UTF-8, and characters that move a terminal's cursor or change the direction of writing.
+  // Invalid UTF-8, terminal control characters and bidirectional overrides are replaced.
   [`06 02 05 62 ff 79 65 c3`, 'Cease: administrative shutdown ("b\u{fffd}ye\u{fffd}")'],
   [`06 02 05 1b 5b 32 4a 0a`, 'Cease: administrative shutdown ("\u{fffd}[2J\u{fffd}")'],
   [`06 02 06 e280ae e280a8`, 'Cease: administrative shutdown ("\u{fffd}\u{fffd}")'],
-  // Other subcodes carry no text.
+  // Other subcodes carry no shutdown communication.
   [`06 07 04 ${hex('bye!')}`, 'Cease: connection collision resolution'],
   ['06 0a', 'Cease: BFD down'],
   ['06 09', 'Cease: hard reset'],
@@ -46,7 +46,7 @@ const WORDS: [string, string][] = [
   ['ff ff', 'error 255, subcode 255'],
 ]
 for (const [body, words] of WORDS) {
-  test(`${body.slice(0, 40)} says: ${words.slice(0, 80)}`, () => {
+  test(`NOTIFICATION body ${body.slice(0, 40)} is formatted as: ${words.slice(0, 80)}`, () => {
     const answer = decode(messageAround(3, body), FOUR_OCTETS)
     assert(!('malformed' in answer) && answer.type === 'notification')
     assert.equal(notificationWords(answer), words)
@@ -55,21 +55,21 @@ for (const [body, words] of WORDS) {
 }
 
 const SENT: [string, number, string, string][] = [
-  ['a reason', 2, 'moved', `06 02 05 ${hex('moved')}`],
-  ['a reason of a reset', 4, 'moved', `06 04 05 ${hex('moved')}`],
-  ['no reason', 2, '', '06 02'],
-  ['a reason where there is no place for one', 7, 'moved', '06 07'],
+  ['a shutdown reason', 2, 'moved', `06 02 05 ${hex('moved')}`],
+  ['a reset reason', 4, 'moved', `06 04 05 ${hex('moved')}`],
+  ['an empty reason', 2, '', '06 02'],
+  ['a reason for a subcode that cannot carry one', 7, 'moved', '06 07'],
   ['a reason of 256 characters', 2, 'a'.repeat(256), `06 02 ff ${'61'.repeat(255)}`],
-  ['a reason that is too long in the middle of a character', 2, `${'a'.repeat(253)}–`, `06 02 fd ${'61'.repeat(253)}`],
+  ['a reason whose size limit falls inside a character', 2, `${'a'.repeat(253)}–`, `06 02 fd ${'61'.repeat(253)}`],
 ]
 for (const [name, subcode, reason, body] of SENT) {
-  test(`${name} is sent as ${body.slice(0, 24)}`, () => {
+  test(`Cease NOTIFICATION with ${name} is encoded as ${body.slice(0, 24)}`, () => {
     const bytes = encode({ type: 'notification', code: 6, subcode, data: new Uint8Array(0), reason }, FOUR_OCTETS)
     assert.deepEqual(bytes, messageAround(3, body))
   })
 }
 
-test('data beyond the size of a message is cut', () => {
+test('encodeNotification truncates data that exceeds the maximum message size', () => {
   const data = new Uint8Array(5000).fill(7)
   const bytes = encode({ type: 'notification', code: 3, subcode: 5, data, reason: '' }, FOUR_OCTETS)
   assert.equal(bytes.length, 4096)

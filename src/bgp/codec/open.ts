@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * OPEN (RFC 4271 §4.2, errors §6.2): after the header
+ * Encodes and decodes BGP OPEN messages (RFC 4271 §4.2, errors in §6.2). The layout after the header is, with sizes in
+ * bytes:
  *
- *    version 1 | AS number 2 | hold time 2 | BGP identifier 4 | length 1 | parameters
+ *     version 1 | AS number 2 | hold time 2 | BGP identifier 4 | length 1 | parameters
  *
- * A parameter is type 1, length 1, value. If the first one has type 255 (RFC 9072), this byte is followed by a length
- * of two bytes and by parameters whose lengths take two bytes. A parameter of type 2 holds capabilities (RFC 5492).
+ * An optional parameter has a type byte, a length byte and a value. If the first type byte is 255 (RFC 9072), it is
+ * followed by a 2-byte total length and by parameters with 2-byte lengths. A parameter of type 2 holds capabilities
+ * (RFC 5492).
  */
 import { decodeCapability, encodeCapabilities } from './capabilities.ts'
 import { ERROR_CODES, HEADER_BYTES, MESSAGE_TYPES, malformed, withHeader } from './header.ts'
@@ -14,10 +16,10 @@ import type { Capability, Malformed, Open } from './message.ts'
 const VERSION = 4
 const CAPABILITIES = 2
 const EXTENDED = 255
-/** The size of a parameter's type and length, in bytes. */
+/** Size in bytes of the type and length fields of an optional parameter, by format. */
 const PARAMETER_HEAD = { plain: 2, extended: 3 } as const
 const FIXED_BYTES = 10
-/** Subcodes of an OPEN message error (RFC 4271 §6.2, RFC 5492 §5). */
+/** Subcodes of the OPEN Message Error NOTIFICATION (RFC 4271 §6.2, RFC 5492 §5). */
 export const OPEN_SUBCODES = {
   unspecific: 0,
   version: 1,
@@ -32,25 +34,28 @@ function complain(subcode: keyof typeof OPEN_SUBCODES, why: string, data?: Uint8
   return malformed({ code: ERROR_CODES.open, subcode: OPEN_SUBCODES[subcode], ...(data && { data }) }, why)
 }
 
-/** Decodes a message whose header was checked: at least 29 bytes. */
+/**
+ * Decodes an OPEN message whose header is already validated, so that it has at least 29 bytes. Returns the OPEN error
+ * if it is malformed.
+ */
 export function decodeOpen(bytes: Uint8Array): Open | Malformed {
   const body = bytes.subarray(HEADER_BYTES)
   const view = new DataView(body.buffer, body.byteOffset, body.byteLength)
-  // The data is the highest supported version, in two bytes.
+  // The error data is the highest supported version, in two bytes.
   if (body[0] !== VERSION) return complain('version', `version ${body[0]}`, Uint8Array.of(0, VERSION))
   const [asn, holdSeconds, routerId] = [view.getUint16(1), view.getUint16(3), view.getUint32(5)]
-  if (asn === 0) return complain('peerAs', 'AS number 0') // RFC 7607
+  if (asn === 0) return complain('peerAs', 'AS number 0') // RFC 7607 reserves AS 0.
   if (holdSeconds === 1 || holdSeconds === 2) return complain('holdTime', `hold time ${holdSeconds} s`)
-  if (routerId === 0) return complain('identifier', 'BGP identifier 0') // RFC 6286 §2.2
+  if (routerId === 0) return complain('identifier', 'BGP identifier 0') // RFC 6286 §2.2 requires a non-zero identifier.
   const capabilities = decodeParameters(body)
   if ('malformed' in capabilities) return capabilities
   if (capabilities.some((found) => found.type === 'fourOctetAs' && found.asn === 0)) {
-    return complain('peerAs', 'AS number 0 in its capability') // RFC 7607
+    return complain('peerAs', 'AS number 0 in its capability') // RFC 7607 reserves AS 0.
   }
   return { type: 'open', asn, holdSeconds, routerId, capabilities: withoutEarlier(capabilities) }
 }
 
-/** RFC 4724 §3: of several graceful restart capabilities only the last counts. */
+/** Removes all graceful restart capabilities except the last, which is the only one that applies (RFC 4724 §3). */
 function withoutEarlier(capabilities: readonly Capability[]): Capability[] {
   const last = capabilities.findLast(({ type }) => type === 'gracefulRestart')
   return capabilities.filter((capability) => capability.type !== 'gracefulRestart' || capability === last)
@@ -58,7 +63,7 @@ function withoutEarlier(capabilities: readonly Capability[]): Capability[] {
 
 function decodeParameters(body: Uint8Array): Capability[] | Malformed {
   const length = body[FIXED_BYTES - 1] ?? 0
-  // RFC 9072 §2: the type selects the format. The length before it only has to be other than 0.
+  // RFC 9072 §2: the type byte selects the format. The length byte before it only has to be non-zero.
   if (length === 0 || body[FIXED_BYTES] !== EXTENDED) {
     const parameters = body.subarray(FIXED_BYTES)
     if (parameters.length !== length) return complain('unspecific', 'the parameters do not end with the message')
@@ -101,7 +106,10 @@ function readCapabilities(bytes: Uint8Array, found: Capability[]): Malformed | n
   return null
 }
 
-/** Puts all capabilities in one parameter. RFC 9072's format is used only if they are too long for the plain one. */
+/**
+ * Encodes an OPEN message with all capabilities in one optional parameter. Uses the extended format of RFC 9072 only if
+ * they do not fit the standard one.
+ */
 export function encodeOpen({ asn, holdSeconds, routerId, capabilities }: Open): Uint8Array {
   const value = encodeCapabilities(capabilities)
   const head = parametersHead(value.length)
@@ -116,7 +124,7 @@ export function encodeOpen({ asn, holdSeconds, routerId, capabilities }: Open): 
   return withHeader(MESSAGE_TYPES.open, body)
 }
 
-/** The bytes from the length of all parameters up to the length of the only one. */
+/** Returns the bytes from the Optional Parameters Length field through the length field of the single parameter. */
 function parametersHead(length: number): readonly number[] {
   if (length === 0) return [0]
   const whole = PARAMETER_HEAD.plain + length

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Every message that can be encoded decodes to the same value. */
+/** Property test: every BGP message that can be encoded decodes to the same value. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
@@ -103,7 +103,10 @@ const capability: fc.Arbitrary<Capability> = fc.oneof(
     families: fc.array(fc.record({ family, preserved: fc.boolean() }), { maxLength: 3 }),
   }),
 )
-/** Only one graceful restart and one next hop capability: the codec would drop or merge several. */
+/**
+ * Generates OPENs with at most one graceful restart and one extended next hop capability, because the codec drops or
+ * merges duplicates.
+ */
 const open: fc.Arbitrary<Open> = fc.record({
   type: fc.constant('open' as const),
   asn: fc.integer({ min: 1, max: 65_535 }),
@@ -128,11 +131,11 @@ const endOfRib = family.map(
 const DIALECTS: [string, Dialect][] = [
   ['an external peer', FOUR_OCTETS],
   ['an internal peer', INTERNAL],
-  ['a peer with AS numbers of two octets', TWO_OCTETS],
+  ['a peer with 2-octet AS numbers', TWO_OCTETS],
   ['a peer with extended messages', LONG],
 ]
 for (const [who, dialect] of DIALECTS) {
-  test(`what is written to ${who} is read as it was`, () => {
+  test(`BGP messages round-trip through the codec for ${who}`, () => {
     const message: fc.Arbitrary<Message> = fc.oneof(
       { arbitrary: update(dialect), weight: 6 },
       open,
@@ -143,7 +146,7 @@ for (const [who, dialect] of DIALECTS) {
     fc.assert(
       fc.property(message, (said) => {
         const written = encode(said, dialect)
-        // fast-check's records have no prototype; a clone has one.
+        // Records from fast-check have no prototype, whereas their clones do.
         assert.deepEqual(decode(written, dialect), structuredClone(said))
       }),
       { numRuns: 500 },

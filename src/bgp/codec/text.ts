@@ -1,15 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Text from peers that people read: host names, versions, reasons. Any bytes may come; the length takes one byte. */
+/**
+ * Encodes and decodes human-readable text in BGP messages: hostnames, software versions and shutdown communications.
+ * Received text is untrusted, and its length field is one byte.
+ */
 
 const DECODER = new TextDecoder('utf-8', { ignoreBOM: true })
 const ENCODER = new TextEncoder()
 
-/** Invalid UTF-8, and characters that a terminal would act on, become U+FFFD. */
+/** Decodes UTF-8 text from a peer, replacing invalid sequences and terminal control characters with U+FFFD. */
 export function readText(bytes: Uint8Array): string {
   return DECODER.decode(bytes).replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, '\u{fffd}')
 }
 
-/** One byte of length and the text, which is cut between characters after at most `maxBytes` bytes (255 or fewer). */
+/**
+ * Encodes text as a length byte followed by UTF-8, truncated at a character boundary to at most `maxBytes` bytes (255
+ * or fewer).
+ */
 export function writeText(text: string, maxBytes: number): Uint8Array {
   const room = new Uint8Array(maxBytes)
   const { written } = ENCODER.encodeInto(text, room)

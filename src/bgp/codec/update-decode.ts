@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decodes UPDATEs (RFC 4271 §4.3) from any peer, with errors by RFC 7606. After the header
+ * Decodes BGP UPDATE messages (RFC 4271 §4.3) from untrusted peers, with the error handling of RFC 7606. The layout
+ * after the header is, with sizes in bytes:
  *
- *    length 2 | withdrawn IPv4 prefixes | length 2 | path attributes | IPv4 prefixes up to the end
+ *     length 2 | withdrawn IPv4 prefixes | length 2 | path attributes | IPv4 prefixes up to the end
  */
 import type { Ip } from '../../lib/ip.ts'
 import type { Cidr } from '../../lib/prefix.ts'
@@ -16,15 +17,18 @@ import { readPrefixes } from './nlri.ts'
 const LENGTHS_BYTES = 4
 const NOTHING: Omit<Update, 'endOfRib'> = { type: 'update', reach: [], unreach: [], attributes: {}, flaw: null }
 
-/** The three fields, with decoded prefixes. */
+/** The three variable-length fields of an UPDATE, with the prefixes decoded. */
 type Fields = Readonly<{ withdrawn: Cidr[]; attributes: Uint8Array; reached: Cidr[] }>
 
-/** Decodes a message whose header was checked: at least 23 bytes. */
+/**
+ * Decodes an UPDATE message whose header is already validated, so that it has at least 23 bytes. Returns the UPDATE
+ * error if the session must be reset.
+ */
 export function decodeUpdate(bytes: Uint8Array, dialect: Dialect): Update | Malformed {
   const body = bytes.subarray(HEADER_BYTES)
   const fields = split(body)
   if ('malformed' in fields) return fields
-  // RFC 4724 §2: an empty UPDATE is the End-of-RIB of IPv4.
+  // RFC 4724 §2: an empty UPDATE is the End-of-RIB marker for IPv4.
   if (body.length === LENGTHS_BYTES) return { ...NOTHING, endOfRib: dialect.families.has('ipv4') ? 'ipv4' : null }
   const flaws = new Flaws()
   const read = readAttributes(fields.attributes, dialect, flaws)
@@ -48,7 +52,7 @@ function split(body: Uint8Array): Fields | Malformed {
   }
   const withdrawn = readPrefixes(body.subarray(2, withdrawnEnd), 'ipv4')
   const reached = readPrefixes(body.subarray(attributesEnd), 'ipv4')
-  // RFC 7606 §5.3: prefixes that cannot be read cannot be withdrawn, so the session ends.
+  // RFC 7606 §5.3: prefixes that cannot be parsed cannot be withdrawn, so the session is reset.
   if (withdrawn === null || reached === null) {
     const why = 'IPv4 prefixes too long or cut short'
     return malformed({ code: ERROR_CODES.update, subcode: SUBCODES.network }, why)
@@ -56,7 +60,10 @@ function split(body: Uint8Array): Fields | Malformed {
   return { withdrawn, attributes: body.subarray(attributesStart, attributesEnd), reached }
 }
 
-/** RFC 7606 §3 d. NEXT_HOP is mandatory only for the old field (RFC 4760 §3). */
+/**
+ * Returns the error for a missing mandatory attribute (RFC 7606 §3 d), or null. NEXT_HOP is mandatory only with
+ * prefixes in the IPv4 NLRI field (RFC 4760 §3).
+ */
 function missingIn({ reached }: Fields, { draft, present }: ReadAttributes): Flaw | null {
   if (reached.length === 0 && (draft.mpReach?.prefixes.length ?? 0) === 0) return null
   const wanted = reached.length > 0 ? (['origin', 'asPath', 'nextHop'] as const) : (['origin', 'asPath'] as const)
@@ -67,8 +74,9 @@ function missingIn({ reached }: Fields, { draft, present }: ReadAttributes): Fla
 }
 
 /**
- * RFC 7606 §5.2: if an UPDATE has attributes but no reachable prefixes, the flaw may have hidden some, and the session
- * ends. Prefixes of a family that was not negotiated do not matter.
+ * Returns whether an UPDATE error requires a session reset. If an UPDATE has attributes but no reachable prefixes, a
+ * treat-as-withdraw error may have hidden some, so the session is reset (RFC 7606 §5.2). Prefixes of a family that was
+ * not negotiated do not matter.
  */
 function endsSession({ treatment }: Flaw, { reached }: Fields, { draft, present }: ReadAttributes): boolean {
   if (treatment !== 'treatAsWithdraw') return treatment === 'reset'

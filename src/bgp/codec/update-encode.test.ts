@@ -27,7 +27,7 @@ const OURS: Attributes = { origin: 'igp', asPath: [{ type: 'sequence', asns: [64
 const HOP6 = '20010db8000900000000000000000002'
 const LINK6 = 'fe800000000000000000000000000002'
 
-test('attributes come in the order of their codes, MP_REACH_NLRI before them all (RFC 7606 §5.1)', () => {
+test('UPDATE encoder writes MP_REACH_NLRI first and the other attributes in type code order (RFC 7606 §5.1)', () => {
   const attributes: Attributes = {
     unknown: [
       { flags: 0xc0, code: 16, value: new Uint8Array(8) },
@@ -59,30 +59,30 @@ test('attributes come in the order of their codes, MP_REACH_NLRI before them all
   )
 })
 
-/** Next hops, and their encoding before the prefix. */
+/** Each case has a name, a prefix, its next hops and the expected MP_REACH_NLRI in hex. */
 const HOPS: [string, string, string[], string][] = [
   [
-    'IPv6 with its link-local next hop',
+    'IPv6 with global and link-local next hops',
     '2001:db8:c::/48',
     ['2001:db8:9::2', 'fe80::2'],
     `800e2c 0002 01 20 ${HOP6} ${LINK6} 00 30 20010db8000c`,
   ],
-  ['IPv4 over IPv6', '192.0.2.0/24', ['2001:db8:9::2'], `800e19 0001 01 10 ${HOP6} 00 18 c00002`],
+  ['IPv4 with an IPv6 next hop', '192.0.2.0/24', ['2001:db8:9::2'], `800e19 0001 01 10 ${HOP6} 00 18 c00002`],
   [
-    'IPv4 over IPv6 and its link-local next hop',
+    'IPv4 with global and link-local IPv6 next hops',
     '192.0.2.0/24',
     ['2001:db8:9::2', 'fe80::2'],
     `800e29 0001 01 20 ${HOP6} ${LINK6} 00 18 c00002`,
   ],
   [
-    'IPv6 over IPv4, as ::ffff:10.9.0.2',
+    'IPv6 with an IPv4 next hop as ::ffff:10.9.0.2',
     '2001:db8:c::/48',
     ['10.9.0.2'],
     `800e1c 0002 01 10 00000000000000000000ffff0a090002 00 30 20010db8000c`,
   ],
 ]
 for (const [name, prefix, nextHops, attribute] of HOPS) {
-  test(`${name}: written, and the same as an UPDATE`, () => {
+  test(`packAnnouncements and encodeBgpMessage produce the same MP_REACH_NLRI for ${name}`, () => {
     const prefixes = [cidr(prefix)]
     const reach: Reach = { family: prefixes[0]?.family ?? 'ipv4', nextHops: nextHops.map(ip), prefixes }
     const [bytes = new Uint8Array(0), ...more] = reachUpdates(reach, OURS, FOUR_OCTETS)
@@ -93,7 +93,7 @@ for (const [name, prefix, nextHops, attribute] of HOPS) {
   })
 }
 
-/** Prefixes of different lengths, so that no message is full by chance. */
+/** Generates prefixes of varying lengths, so that no message is exactly full by coincidence. */
 function manyPrefixes(family: 'ipv4' | 'ipv6', count: number): Cidr[] {
   return Array.from({ length: count }, (_, index) =>
     family === 'ipv4'
@@ -111,36 +111,39 @@ for (const [name, family, nextHops] of WAYS) {
   for (const dialect of [FOUR_OCTETS, EXTENDED]) {
     const prefixes = manyPrefixes(family, 20_000)
 
-    test(`20,000 ${name} prefixes in order, each message of ${dialect.maxBytes} bytes full`, () => {
+    test(`packAnnouncements packs 20,000 ${name} prefixes in order into full messages of ${dialect.maxBytes} bytes`, () => {
       const reach: Reach = { family, nextHops: nextHops.map(ip), prefixes }
       checkFull([...reachUpdates(reach, OURS, dialect)], prefixes, dialect)
     })
 
-    test(`20,000 ${name} prefixes withdrawn in order, each message of ${dialect.maxBytes} bytes full`, () => {
+    test(`packWithdrawals packs 20,000 ${name} prefixes in order into full messages of ${dialect.maxBytes} bytes`, () => {
       checkFull([...unreachUpdates({ family, prefixes }, dialect)], prefixes, dialect)
     })
   }
 }
 
-/** Every message decodes without a flaw, and has no room for the first prefix of the next one. */
+/** Asserts that every message decodes without an error and has no space for the first prefix of the next message. */
 function checkFull(messages: readonly Uint8Array[], prefixes: readonly Cidr[], dialect: Dialect): void {
   let at = 0
   for (const bytes of messages) {
     const answer = decode(bytes, dialect)
     assert(!('malformed' in answer) && answer.type === 'update')
     assert.equal(answer.flaw, null)
-    assert.equal(answer.reach.length + answer.unreach.length, 1, 'one kind of prefixes')
+    assert.equal(answer.reach.length + answer.unreach.length, 1, 'an UPDATE must carry only one kind of prefixes')
     const found = answer.reach[0]?.prefixes ?? answer.unreach[0]?.prefixes ?? []
     assert.deepEqual(found.map(formatCidr), prefixes.slice(at, at + found.length).map(formatCidr))
     at += found.length
     const next = prefixes[at]
     assert(bytes.length <= dialect.maxBytes)
-    assert(next === undefined || bytes.length + prefixBytes(next) > dialect.maxBytes, 'room is left')
+    assert(
+      next === undefined || bytes.length + prefixBytes(next) > dialect.maxBytes,
+      'the next prefix would have fit in this message',
+    )
   }
   assert.equal(at, prefixes.length)
 }
 
-test('nothing is sent for no prefixes', () => {
+test('UPDATE packing produces no message for an empty prefix list', () => {
   assert.deepEqual(
     [...reachUpdates({ family: 'ipv4', nextHops: [ip('10.9.0.2')], prefixes: [] }, OURS, FOUR_OCTETS)],
     [],
@@ -152,7 +155,7 @@ for (const [length, head] of [
   [255, 'c063ff'],
   [256, 'd0630100'],
 ] as const) {
-  test(`an attribute of ${length} bytes has a length of ${length < 256 ? 'one byte' : 'two bytes'}`, () => {
+  test(`UPDATE encoder gives an attribute of ${length} bytes a length field of ${length < 256 ? 'one byte' : 'two bytes'}`, () => {
     const unknown = [{ flags: 0xc0, code: 99, value: new Uint8Array(length).fill(7) }]
     const reach: Reach = { family: 'ipv4', nextHops: [ip('10.9.0.2')], prefixes: [cidr('192.0.2.0/24')] }
     const [bytes = new Uint8Array(0)] = reachUpdates(reach, { ...OURS, unknown }, FOUR_OCTETS)
@@ -164,11 +167,11 @@ for (const [length, head] of [
 }
 
 for (const [name, family, nextHops] of WAYS) {
-  test(`${name}: as long as attributes fit, every prefix can be sent, and then none of the longest`, () => {
+  test(`canAttributesFitInUpdate predicts exactly whether the longest ${name} prefix can be packed`, () => {
     const longest = cidr(family === 'ipv4' ? '192.0.2.1/32' : '2001:db8::1/128')
     const reach: Reach = { family, nextHops: nextHops.map(ip), prefixes: [longest, longest] }
     let fitted = 0
-    // An attribute of free length, which grows byte by byte.
+    // Grow an unknown attribute byte by byte across the size limit.
     for (let length = 3900; length < 4100; length++) {
       const attributes = { ...OURS, unknown: [{ flags: 0xc0, code: 99, value: new Uint8Array(length) }] }
       if (attributesFit(reach, attributes, FOUR_OCTETS)) {
@@ -180,7 +183,7 @@ for (const [name, family, nextHops] of WAYS) {
   })
 }
 
-test('two next hops of a kind are a bug, not two attributes', () => {
+test('encodeBgpMessage throws on an UPDATE that would need two MP_REACH_NLRI attributes', () => {
   const reach: Reach = { family: 'ipv6', nextHops: [ip('2001:db8:9::2')], prefixes: [cidr('2001:db8:c::/48')] }
   const update: Update = {
     type: 'update',

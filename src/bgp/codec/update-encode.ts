@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Encodes UPDATEs. Each one that we send has one kind of prefixes, and the multiprotocol attribute comes first (RFC
- * 7606 §5.1): routes with the same next hop and attributes, or withdrawals of one family, up to the size limit.
+ * Encodes BGP UPDATE messages. Each sent UPDATE carries one kind of prefixes, with the multiprotocol attribute first
+ * (RFC 7606 §5.1): either routes with the same next hop and attributes, or withdrawals of one family, up to the size
+ * limit.
  */
 import assert from 'node:assert/strict'
 import type { Cidr } from '../../lib/prefix.ts'
@@ -12,7 +13,7 @@ import type { Attributes, Dialect, Reach, Unreach, Update } from './message.ts'
 import { reachHead, unreachHead } from './multiprotocol.ts'
 import { prefixBytes, writePrefix } from './nlri.ts'
 
-/** The size of an empty UPDATE. */
+/** Size in bytes of an UPDATE without prefixes or attributes. */
 const EMPTY_BYTES = HEADER_BYTES + 4
 const SHORT_HEAD_BYTES = 3
 const LONG_HEAD_BYTES = 4
@@ -20,17 +21,23 @@ const NOTHING = new Uint8Array(0)
 
 type NextHops = Pick<Reach, 'family' | 'nextHops'>
 
-/** IPv4 prefixes with an IPv4 next hop use the old field of RFC 4271. */
+/**
+ * Returns whether the prefixes go into the NLRI field of RFC 4271 instead of MP_REACH_NLRI, as IPv4 prefixes with an
+ * IPv4 next hop do.
+ */
 function inOldField({ family, nextHops }: NextHops): boolean {
   return family === 'ipv4' && nextHops.length === 1 && nextHops[0]?.family === 'ipv4'
 }
 
-/** The attributes without prefixes, which are the same in each UPDATE. */
+/** Encodes the attributes that contain no prefixes and are therefore identical in every UPDATE. */
 function fixedBytes(reach: NextHops, attributes: Attributes, dialect: Dialect): Uint8Array {
   return attributeBytes(attributes, inOldField(reach) ? (reach.nextHops[0] ?? null) : null, dialect)
 }
 
-/** Whether a message of this dialect has room for these attributes and at least one prefix of any length. */
+/**
+ * Returns whether the attributes and at least one prefix of any length fit in one UPDATE of the negotiated maximum
+ * size.
+ */
 export function attributesFit(reach: NextHops, attributes: Attributes, dialect: Dialect): boolean {
   const fixed = fixedBytes(reach, attributes, dialect).length
   const longest = reach.family === 'ipv4' ? 5 : 17
@@ -39,8 +46,8 @@ export function attributesFit(reach: NextHops, attributes: Attributes, dialect: 
 }
 
 /**
- * Yields as few whole UPDATEs (with header) as these prefixes need, in their order. Fails an assertion if a prefix does
- * not fit: call `attributesFit` first.
+ * Yields the fewest complete encoded UPDATEs that announce the prefixes in order. Fails an assertion if a prefix does
+ * not fit, so call `canAttributesFitInUpdate` first.
  */
 export function* reachUpdates(reach: Reach, attributes: Attributes, dialect: Dialect): Generator<Uint8Array> {
   const fixed = fixedBytes(reach, attributes, dialect)
@@ -55,7 +62,7 @@ export function* reachUpdates(reach: Reach, attributes: Attributes, dialect: Dia
   }
 }
 
-/** Yields as few whole UPDATEs as these withdrawals need, in their order. */
+/** Yields the fewest complete encoded UPDATEs that withdraw the prefixes in order. */
 export function* unreachUpdates({ family, prefixes }: Unreach, { maxBytes }: Dialect): Generator<Uint8Array> {
   const room = maxBytes - EMPTY_BYTES
   if (family === 'ipv4') {
@@ -68,13 +75,16 @@ export function* unreachUpdates({ family, prefixes }: Unreach, { maxBytes }: Dia
   }
 }
 
-/** Room for prefixes in a multiprotocol attribute. Its length takes one byte if that is enough, else two. */
+/**
+ * Returns the number of bytes available for prefixes in a multiprotocol attribute, whose length field takes one byte if
+ * possible and two otherwise.
+ */
 function multiprotocolRoom(room: number, head: Uint8Array): number {
   const short = Math.min(room - SHORT_HEAD_BYTES, SHORT_BYTES)
   return Math.max(room - LONG_HEAD_BYTES, short) - head.length
 }
 
-/** Encodes prefixes, in chunks of up to `room` bytes. */
+/** Encodes prefixes in chunks of at most `budgetBytes` bytes. */
 function* fill(prefixes: readonly Cidr[], room: number): Generator<Uint8Array> {
   const out = new Uint8Array(Math.max(0, Math.min(room, totalBytes(prefixes))))
   let end = 0
@@ -108,7 +118,7 @@ function updateOf(withdrawn: Uint8Array, attributes: readonly Uint8Array[], reac
   return withHeader(MESSAGE_TYPES.update, body)
 }
 
-/** Encodes one UPDATE, or an End-of-RIB. Fails an assertion if `reach` does not fit in one UPDATE. */
+/** Encodes one UPDATE or End-of-RIB marker. Fails an assertion if `reach` cannot be represented in one UPDATE. */
 export function encodeUpdate({ reach, unreach, attributes, endOfRib }: Update, dialect: Dialect): Uint8Array {
   if (endOfRib !== null) return encodeEndOfRib(endOfRib)
   const old = reach.find(inOldField)
@@ -125,7 +135,7 @@ export function encodeUpdate({ reach, unreach, attributes, endOfRib }: Update, d
   return updateOf(allBytes(gone4), parts, old ? allBytes(old.prefixes) : NOTHING)
 }
 
-/** RFC 4724 §2. */
+/** Encodes the End-of-RIB marker for an address family (RFC 4724 §2). */
 function encodeEndOfRib(family: 'ipv4' | 'ipv6'): Uint8Array {
   if (family === 'ipv4') return updateOf(NOTHING, [], NOTHING)
   return updateOf(NOTHING, multiprotocol('mpUnreach', unreachHead(family), NOTHING), NOTHING)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Asks the daemons on this machine for their documents. */
+/** Client for the admin API that the daemons on this host serve on their local sockets. */
 import { Fault } from '../../lib/fault.ts'
 import { textAt } from '../../lib/unchecked.ts'
 import { VERSION } from '../../lib/version.ts'
@@ -9,8 +9,9 @@ import type { AnyDocumentName, ClusterDocumentName } from '../listeners/document
 type Asked = Readonly<Record<string, string>>
 
 /**
- * Returns the document; `T` is its type in this version. Throws Fault `noDaemon` without an answer, and `refused` for an
- * unusable one.
+ * Queries the admin API endpoint `name` of a local daemon and returns the parsed JSON response, cast to `T` without
+ * validation. Throws an OperationalError with code `noDaemon` if the daemon does not respond, or `refused` if it
+ * returns an error or invalid JSON.
  */
 export async function askDaemon<T>(daemon: Daemon, name: AnyDocumentName, asked: Asked = {}): Promise<T> {
   const text = await askLocal(daemon, name, asked)
@@ -21,7 +22,10 @@ export async function askDaemon<T>(daemon: Daemon, name: AnyDocumentName, asked:
   }
 }
 
-/** Asks the controller about the whole cluster. Also throws Fault `refused` for a controller of another version. */
+/**
+ * Queries a cluster-wide admin API endpoint of the local controller. Throws the errors of `askDaemon`, and an
+ * OperationalError with code `refused` if the controller's version differs from the CLI's.
+ */
 export async function askController<T>(runDirectory: string, name: ClusterDocumentName, asked: Asked = {}): Promise<T> {
   const document = await askDaemon<T>({ program: 'controller', runDirectory }, name, asked)
   const version = textAt(document, 'version')

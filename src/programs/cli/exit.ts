@@ -2,31 +2,37 @@
 import { Fault } from '../../lib/fault.ts'
 import { writeText } from '../../lib/output.ts'
 
-/** Exit status of the programs that check manifests, as of `grep` and `diff`: scripts can tell the cases apart. */
+/**
+ * Exit codes of the CLI commands. As with `grep` and `diff`, scripts can distinguish a negative result (1) from a
+ * failure to run (2).
+ */
 export const EXIT = { fine: 0, refused: 1, unusable: 2 } as const
 
-/** Output and exit status of a program. */
+/** The text that a CLI command prints to stdout, and its exit code. */
 export type Printout = Readonly<{ text: string; status: number }>
 
 export type UsageFault = { code: 'usage' }
 
-/** Invalid arguments. `message` says which one, and what was expected. */
+/** Creates the error for invalid command-line arguments. `message` names the argument and what was expected. */
 export function usage(message: string): Fault<UsageFault> {
   return new Fault({ code: 'usage' }, message)
 }
 
-/** Prints the output, and sets the exit status. */
+/** Writes a command's output to stdout and sets the process exit code. */
 export function print({ text, status }: Printout): void {
   writeText(text)
   process.exitCode = status
 }
 
-/** The output for scripts. */
+/** Formats a value as indented JSON with a trailing newline, for `-o json`. */
 export function json(document: unknown): string {
   return `${JSON.stringify(document, null, 2)}\n`
 }
 
-/** The YAML parser reads the environment at each token, which takes a fifth of its time without this copy. */
+/**
+ * Replaces `process.env` with a plain copy. The YAML parser reads the environment for every token, which accounts for a
+ * fifth of its run time with the native `process.env`.
+ */
 export function copyEnvironment(): void {
   process.env = { ...process.env }
 }

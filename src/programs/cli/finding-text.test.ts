@@ -9,35 +9,38 @@ const RANGES = Array.from({ length: 9 }, (_, at) => `192.168.${at}.240-192.168.$
 const patch = (spec: object) =>
   `kubectl patch -n metallb-system ipaddresspool lan --type merge -p ${quoted(JSON.stringify({ spec }))}`
 
-/** Name, command, and whether its lines can fit. */
+/** Test cases: name, command, and whether the wrapped lines fit the width. */
 const COMMANDS: readonly (readonly [string, string, boolean])[] = [
   [
-    'many words',
+    'a command with many arguments',
     'kubectl label node a-node-with-a-long-name.example.com node.kubernetes.io/exclude-from-external-load-balancers-',
     true,
   ],
-  ['a long patch', patch({ addresses: RANGES }), true],
+  ['a long JSON patch', patch({ addresses: RANGES }), true],
   [
-    'commas, colons and quotes in the strings of a patch',
+    'a JSON patch with commas, colons and quotes in its strings',
     patch({ a: RANGES.map((range) => `x, "y": \\ ${range}`), b: [{}, [], null] }),
     true,
   ],
   [
-    'spaces in quotes',
+    'a quoted argument with spaces',
     `kubectl annotate service web --overwrite ${'x '.repeat(14)}${quoted("a=it's  b c d e f g h i j k l m n o p")}`,
     true,
   ],
-  ['a word that is longer than a line', `kubectl annotate service web ${quoted(`a=${'b, c '.repeat(20)}`)}`, false],
+  ['an argument longer than a line', `kubectl annotate service web ${quoted(`a=${'b, c '.repeat(20)}`)}`, false],
 ]
 
-/** The arguments that a shell passes on; JSON without the white space between its parts. */
+/**
+ * Runs the script in `sh` and returns the arguments passed to `kubectl`. JSON arguments are parsed so that whitespace
+ * between tokens is ignored.
+ */
 function wordsIn(script: string): readonly unknown[] {
   const words = execFileSync('sh', ['-c', `kubectl() { printf '%s\\0' "$@"; }\n${script}`], { encoding: 'utf8' })
   return words.split('\0').map((word) => (word.startsWith('{') ? JSON.parse(word) : word))
 }
 
 for (const [name, command, fits] of COMMANDS) {
-  test(`a shell reads the same from a broken command: ${name}`, () => {
+  test(`wrapShellCommand preserves the shell arguments when wrapping ${name}`, () => {
     const lines = commandLines(command, { width: 80, indent: 8 })
     assert.ok(lines.length > 1)
     assert.equal(
@@ -48,7 +51,7 @@ for (const [name, command, fits] of COMMANDS) {
   })
 }
 
-test('a finding without a headline does not stand under the headline of another finding', () => {
+test('renderProblemItems lists findings without a headline before those with one', () => {
   const items = [
     { head: 'shop/web', sentences: ['nothing advertises its pool'] },
     { head: '', sentences: ['BGPPeer tor hears no route'] },

@@ -1,32 +1,44 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Findings and commands for people, the same in `status`, `doctor` and `explain`. */
+/**
+ * Renders diagnostic findings and their suggested commands for the terminal. Shared by `status`, `doctor` and
+ * `explain`.
+ */
 import { concerned, type Finding, headOf } from '../../advice/finding.ts'
 import { printable } from '../daemon/text-table.ts'
 import { type Layout, wrapped } from './layout.ts'
 
-/** What needs attention: a headline, which may be '', sentences about it, and a command after its label. */
+/**
+ * A problem as displayed in the terminal: a headline (may be empty), messages that describe it, and an optional labeled
+ * command that fixes it.
+ */
 export type Item = Readonly<{
   head: string
   sentences: readonly string[]
   run?: readonly [label: string, command: string]
 }>
 
-/** Of one section or check. If 2,000 things are wrong, the first ones tell why. */
+/**
+ * Maximum number of problems listed per section or check. If 2,000 objects fail, the first few are enough to show the
+ * cause.
+ */
 const MOST_ITEMS = 8
 const INDENT = 6
 
-/** Returns the finding as people read it. */
+/** Converts a diagnostic finding to the headline, message and suggested command shown in the terminal. */
 export function itemOf(finding: Finding): Item {
   const { message, code, fix } = finding
   const label = concerned(finding, 'Node').length > 0 && !fix.startsWith('kubectl') ? 'run there:' : 'run:'
   return { head: headOf(finding), sentences: [`${message} (${code})`], ...(fix !== '' && { run: [label, fix] }) }
 }
 
-/** The lines of the first items; `indent` is that of their headlines. Text from the cluster cannot control the terminal. */
+/**
+ * Renders the first `MOST_ITEMS` problems as terminal lines, with headlines indented by `indent` columns. Control
+ * characters in text from the cluster are escaped.
+ */
 export function itemLines(items: readonly Item[], { width, paint }: Layout, indent = 2): readonly string[] {
   const lines = items
     .slice(0, MOST_ITEMS)
-    // Items without a headline come first, or they would seem to belong to the headline above them.
+    // Items without a headline come first, because they would otherwise appear to belong to the preceding headline.
     .toSorted((a, b) => Number(a.head !== '') - Number(b.head !== ''))
     .flatMap(({ head, sentences, run }) => [
       ...(head === '' ? [] : wrapped(printable(head), { width, indent }).map((line) => paint('bad', line))),
@@ -37,14 +49,14 @@ export function itemLines(items: readonly Item[], { width, paint }: Layout, inde
   return left > 0 ? [...lines, `${' '.repeat(indent)}and ${left} more: -o json has all`] : lines
 }
 
-/** A word of a POSIX shell, with its quotes. */
+/** Matches one POSIX shell word, including its quotes. */
 const WORD = /(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\.|[^ ])+/g
-/** A piece of JSON after which a line may end: it ends with a comma or a colon outside of strings. */
+/** Matches a JSON fragment after which a line may be broken, that is, up to a comma or colon outside of a string. */
 const PIECE = /(?:"(?:[^"\\]|\\.)*"|[^",:])+[,:]?/g
 
 /**
- * Breaks a command so that a shell reads the same from the copied lines: between words with a backslash, and in quoted
- * JSON between its parts. Any other word stays whole, however long it is.
+ * Wraps a shell command to `width` columns so that it still works when pasted. Lines break between words with a
+ * backslash, or between the tokens of a quoted JSON argument. Other words are never split, regardless of their length.
  */
 export function commandLines(
   command: string,

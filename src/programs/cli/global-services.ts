@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** GlobalServices among files, and what the fleet controller would do for them. */
+/**
+ * Parses the GlobalServices in a set of manifests and applies their addresses to Services, as the fleet controller
+ * would.
+ */
 import type { GlobalService } from '../../fleet/global-service.ts'
 import { parseGlobalService } from '../../fleet/parse-global-service.ts'
 import { formatIp } from '../../lib/ip.ts'
@@ -9,12 +12,12 @@ import { FLEET_ADDRESS } from '../../model/fleet.ts'
 import type { Service } from '../../model/service.ts'
 
 export type GlobalServices = Readonly<{
-  /** The valid ones, by `namespace/name`, which is also the key of their Service. */
+  /** Valid GlobalServices by `namespace/name`, which is also the key of the corresponding Service. */
   valid: ReadonlyMap<string, GlobalService>
   problems: readonly Problem[]
 }>
 
-/** Reads all GlobalServices among these objects. */
+/** Parses every GlobalService among `objects`. Returns the valid ones and the validation problems of the others. */
 export function globalServicesIn(objects: Iterable<KubeObject>): GlobalServices {
   const valid = new Map<string, GlobalService>()
   const problems: Problem[] = []
@@ -27,7 +30,7 @@ export function globalServicesIn(objects: Iterable<KubeObject>): GlobalServices 
   return { valid, problems }
 }
 
-/** The Service with the address that its GlobalService asks for. */
+/** Returns the Service annotated with the address that its GlobalService requests, or unchanged if there is none. */
 export function withFleetAddress(service: Service, { valid }: GlobalServices): Service {
   const address = valid.get(service.key)?.address
   if (!address) return service

@@ -1,23 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How text for people is laid out: where its lines end, and what is marked. */
+/** Terminal output: line width, colors and word wrapping. */
 import { styleText } from 'node:util'
 import { escaped } from '../../lib/output.ts'
 import type { Printout } from './exit.ts'
 
 export type Layout = Readonly<{
-  /** Characters in a line. */
+  /** Line width in characters. */
   width: number
-  /** Marks a text. Without colours it returns the text unchanged, so the text alone must say everything. */
+  /**
+   * Applies a text style. Returns the text unchanged if color is disabled, so color must never be the only carrier of
+   * information.
+   */
   paint(tone: keyof typeof FORMATS, text: string): string
 }>
 
 const FORMATS = { title: 'bold', bad: 'red', good: 'green' } as const
-/** For output that is no terminal, and says no width. */
+/** Line width used when stdout is not a terminal and no width is given. */
 const WIDTH = 80
 
 /**
- * The layout for standard output, with colours if it is a terminal and NO_COLOR is not set. `columns` is the width of a
- * terminal elsewhere, as with `kubectl exec`; 0: there is none.
+ * Returns the line width and text styling for stdout. Color is enabled if stdout is a terminal and NO_COLOR is not set.
+ * `columns` is the width of a remote terminal, as with `kubectl exec`, or 0 if there is none.
  */
 export function terminalLayout({ columns }: Readonly<{ columns: number }>): Layout {
   const where = columns > 0 ? { validateStream: false } : { stream: process.stdout }
@@ -27,23 +30,26 @@ export function terminalLayout({ columns }: Readonly<{ columns: number }>): Layo
   }
 }
 
-/** Empties the screen, if standard output is one. */
+/** Clears the screen and the scrollback buffer if stdout is a terminal. */
 export function clear(): void {
   if (process.stdout.isTTY) process.stdout.write('\u001b[H\u001b[2J\u001b[3J')
 }
 
-/** The sequences of `paint`. */
+/** Matches the ANSI escape sequences that `paint` emits. */
 // oxlint-disable-next-line no-control-regex
 const PAINTED = /(\u001b\[(?:1|22|3[129])m)/
 
-/** Prints what was laid out, with its colours, and sets the exit status. */
+/**
+ * Writes a command's output to stdout and sets the exit code. Color sequences are preserved, and other control
+ * characters are escaped.
+ */
 export function show({ text, status }: Printout): void {
   const parts = text.split(PAINTED).map((part, at) => (at % 2 === 0 ? escaped(part) : part))
   process.stdout.write(parts.join(''))
   process.exitCode = status
 }
 
-/** The lines of a text that is broken between words; a word that is longer than a line stays whole. */
+/** Word-wraps text to `width` columns and indents each line. A word longer than a line is not split. */
 export function wrapped(text: string, { width, indent }: Readonly<{ width: number; indent: number }>): string[] {
   const lines: string[] = []
   let line = ''

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `status`, `doctor` and `explain` of one controller cannot disagree, whatever is wrong, and their lines fit 80 columns. */
+/**
+ * Verifies that `status`, `doctor` and `explain` report the same findings for any failure, and that their output fits
+ * in 80 columns.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bgp, core, l2, node, peer, pool } from '../../../test/model/objects.ts'
@@ -43,16 +46,16 @@ const HEALTHY = [
   service('web', { ip: '192.0.2.1' }),
 ]
 
-/** What is wrong: objects, and what the API server says besides. */
+/** An injected failure: the objects to apply, and the additional state that the API server reports. */
 type Mistake = Readonly<{
   objects?: readonly KubeObject[]
-  /** Nodes whose session is down. */
+  /** Nodes whose BGP session is down. */
   down?: readonly string[]
-  /** The state of the speaker's Pod, by node. */
+  /** State of the speaker Pod, by node name. */
   pods?: Readonly<Record<string, string>>
-  /** Services with an event about a conflict for 192.0.2.1. */
+  /** Services that have an address conflict Event for 192.0.2.1. */
   conflicts?: readonly string[]
-  /** Conditions of node-1 and node-2, by code. */
+  /** Condition messages reported by node-1 and node-2, by code. */
   conditions?: Readonly<Record<string, string>>
   kubeProxy?: string
 }>
@@ -68,21 +71,21 @@ const unadvertised = (name: string, ip: string) => {
   return service(name, { ip, silence: ['noMatchingAdvertisement', `nothing is for shop/${name} and its pool dark`] })
 }
 
-/** Name, mistake, and each finding as `code: head`. */
+/** Test cases: name, injected failure, and the expected findings as `code: headline`. */
 const MISTAKES: readonly (readonly [string, Mistake, readonly string[]])[] = [
   ['nothing', {}, []],
   [
-    'sessions are down, and nobody announces two Services',
+    'two Services are not announced because BGP sessions are down',
     { down: ['node-1', 'node-2'], objects: [unheard('a', '192.0.2.2'), unheard('b', '192.0.2.3')] },
     ['noSession: node-1, node-2; BGPPeer tor; 2 Services: shop/a, shop/b'],
   ],
   [
-    'a node has no power, and its session says Established',
+    'a node is powered off while its BGP session is still reported as Established',
     { objects: [node('node-3', {}, { conditions: [{ type: 'Ready', status: 'Unknown' }] })] },
     ['nodeLost: node-3; BGPPeer tor'],
   ],
   [
-    'the image is missing on a node',
+    'the speaker image is missing on a node',
     {
       pods: { 'node-3': 'ImagePullBackOff' },
       conditions: { speakerUnreached: MISSED },
@@ -96,12 +99,12 @@ const MISTAKES: readonly (readonly [string, Mistake, readonly string[]])[] = [
     ['speakerMissing: node-3; BGPPeer tor; shop/c'],
   ],
   [
-    'a node has no power, and Kubernetes does not know it yet',
+    'a node is powered off but still Ready in Kubernetes',
     { conditions: { speakerUnreached: MISSED } },
     ['speakerUnreached: node-1, node-2', 'noSession: node-3; BGPPeer tor'],
   ],
   [
-    'a Service has the address of a node',
+    "a Service uses a node's address",
     {
       objects: [
         pool('nodes', ['10.0.0.1-10.0.0.2'], { autoAssign: false }),
@@ -111,19 +114,19 @@ const MISTAKES: readonly (readonly [string, Mistake, readonly string[]])[] = [
     },
     ['poolOverlapsNode: ', 'addressTaken: shop/i'],
   ],
-  ['another machine has an address', { conflicts: ['shop/web'] }, ['addressConflict: shop/web']],
+  ["an external host uses a Service's address", { conflicts: ['shop/web'] }, ['addressConflict: shop/web']],
   [
-    'a deleted Service had a conflict',
+    'a deleted Service had an address conflict',
     { conflicts: ['shop/gone'], conditions: { addressConflict: '192.0.2.29: a station claims it' } },
     [],
   ],
   [
-    'two Services ask for a pool that is not there',
+    'two Services request a pool that does not exist',
     { objects: ['d', 'e'].map((name) => service(name, asksFor('lam'))) },
     ['unknownPool: 2 Services: shop/d, shop/e'],
   ],
   [
-    'nothing advertises a pool',
+    'a pool has no advertisement',
     {
       objects: [
         pool('dark', ['198.51.100.1-198.51.100.9'], { autoAssign: false }),
@@ -134,22 +137,22 @@ const MISTAKES: readonly (readonly [string, Mistake, readonly string[]])[] = [
     ['unadvertisedPool: 2 Services: shop/f, shop/g'],
   ],
   [
-    'a Service uses the address of another one',
+    'a Service lists a pool address in externalIPs',
     { objects: [service('h', { ip: '192.0.2.5', spec: { externalIPs: ['192.0.2.20'] } })] },
     ['externalIPIgnored: shop/h'],
   ],
   [
-    'two speakers report the same',
+    'two speakers report the same problem',
     { conditions: { speakerRelayed: 'node-1 and node-2 reach each other only through node-3' } },
     ['speakerRelayed: node-1, node-2'],
   ],
   [
-    'kube-proxy answers for every address',
+    'kube-proxy runs in IPVS mode without strictARP',
     { kubeProxy: 'mode: ipvs\nipvs:\n  strictARP: false\n' },
     ['strictArpOff: '],
   ],
   [
-    'a node is excluded on purpose',
+    'a node is deliberately excluded from load balancing',
     { objects: [node('node-4', { 'node.kubernetes.io/exclude-from-external-load-balancers': '' })] },
     [],
   ],
@@ -188,7 +191,9 @@ function clusterWith(mistakes: readonly Mistake[]): ClusterReader {
   }
 }
 
-/** Asks all commands about everything, compares their answers, and returns the findings. */
+/**
+ * Runs `status`, `doctor`, and `explain` for every object, asserts that their findings agree, and returns the findings.
+ */
 async function agreed(mistakes: readonly Mistake[]): Promise<readonly Finding[]> {
   const api = new MemoryObjects()
   api.apply(...HEALTHY, ...mistakes.flatMap(({ objects = [] }) => objects))
@@ -221,30 +226,31 @@ async function agreed(mistakes: readonly Mistake[]): Promise<readonly Finding[]>
     assert.equal(exit, status.findings.length > 0 ? 1 : 0)
     const words = text.replaceAll(/\s+/g, ' ')
     for (const { message, code } of status.findings)
-      assert.equal(words.split(`${message} (${code})`).length, 2, `${message} once in\n${text}`)
+      assert.equal(words.split(`${message} (${code})`).length, 2, `expected "${message}" exactly once in\n${text}`)
   }
-  assert.doesNotMatch(printed[1]?.text ?? '', /all addresses are announced/, 'no speaker has said so')
+  assert.doesNotMatch(printed[1]?.text ?? '', /all addresses are announced/, 'no speaker has reported an announcement')
   for (const [at, answer] of answers.entries()) {
     const own = status.findings.filter(({ concerns }) => concerns?.includes(things[at]?.[2] ?? ''))
-    assert.ok(own.length === 0 || answer.isTrouble, `${answer.name} has trouble`)
+    assert.ok(own.length === 0 || answer.isTrouble, `expected explain to report a problem for ${answer.name}`)
     const text = textOf(answer, ERRORS.get(answer.code ?? '') ?? [], LAYOUT)
     const told = new Set(answer.findings.map((one) => JSON.stringify(one)))
     assert.ok(told.isSupersetOf(new Set(own.map((one) => JSON.stringify(one)))), answer.name)
     assert.ok(told.isSubsetOf(new Set(status.findings.map((one) => JSON.stringify(one)))), answer.name)
     assert.equal(answer.isTrouble, told.size > 0)
-    for (const { code } of own) assert.ok(text.includes(code), `${code} in\n${text}`)
+    for (const { code } of own) assert.ok(text.includes(code), `expected code ${code} in\n${text}`)
     printed.push({ text, status: 0 })
   }
   assert.deepEqual(
     printed.flatMap(({ text }) => text.split('\n')).filter(({ length }) => length > 80),
     [],
   )
-  for (const { text } of printed) assert.doesNotMatch(text, /: run\s+kubectl/, 'a command stands in running text')
+  for (const { text } of printed)
+    assert.doesNotMatch(text, /: run\s+kubectl/, 'a suggested command must be on a separate line')
   return status.findings
 }
 
 for (const [name, mistake, expected] of MISTAKES) {
-  test(`one truth: ${name}`, async () => {
+  test(`status, doctor and explain report the same findings: ${name}`, async () => {
     assert.deepEqual(
       (await agreed([mistake])).map((one) => `${one.code}: ${headOf(one)}`),
       expected,
@@ -252,13 +258,13 @@ for (const [name, mistake, expected] of MISTAKES) {
   })
 }
 
-test('one truth: each two mistakes together, and all at once', async () => {
+test('status, doctor and explain report the same findings for every pair of failures and for all failures at once', async () => {
   const all = MISTAKES.map(([, mistake]) => mistake)
   for (const [at, one] of all.entries()) for (const other of all.slice(at + 1)) await agreed([one, other])
   assert.ok((await agreed(all)).length > 5)
 })
 
-test('the state of the Pod says what mends a missing speaker', async () => {
+test("the finding for a missing speaker suggests a fix based on the Pod's state", async () => {
   const [found] = await agreed([{ pods: { 'node-3': 'ImagePullBackOff' } }])
   assert.match(found?.message ?? '', /ImagePullBackOff: load the image on node-3/)
 })

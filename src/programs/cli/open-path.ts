@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the files that PATH arguments name. */
+/** Reads the files, directories and pipes named by PATH arguments. */
 import { createReadStream, type Stats, statSync } from 'node:fs'
 import { Fault } from '../../lib/fault.ts'
 import { whyOf } from '../../manifests/faults.ts'
@@ -8,12 +8,13 @@ import type { FileBytes } from '../../manifests/read.ts'
 
 export type PathFault = { code: 'unreadablePath'; path: string }
 
-/** Gets the faults of files below a directory. */
+/** Callback that receives the error for each unreadable file inside a directory. */
 type Report = (fault: Fault<PathFault>) => void
 
 /**
- * Yields the file of a PATH argument, or the files below a directory. Throws PathFault if the argument itself cannot be
- * read, because the result would be wrong without it. Unreadable files below a directory are reported and skipped.
+ * Yields the contents of the file that a PATH argument names, or of each manifest under a directory. Throws an
+ * OperationalError with code `unreadablePath` if the argument itself cannot be read, because the result would be wrong
+ * without it. Unreadable files inside a directory are passed to `onError` and skipped.
  */
 export async function* openPath(path: string, report: Report): AsyncGenerator<FileBytes> {
   const stat = path === '-' ? null : statOf(path)
@@ -28,7 +29,7 @@ export async function* openPath(path: string, report: Report): AsyncGenerator<Fi
     if (bytes instanceof Fault) throw bytes
     yield { file: path, bytes }
   }
-  // A pipe, as in `metallb check <(helm template …)`.
+  // The path is stdin or a pipe, as in `metallb check <(helm template …)`.
   else yield { file: path, bytes: await collect(path, stat ? createReadStream(path) : process.stdin) }
 }
 
@@ -74,7 +75,9 @@ async function collect(path: string, stream: AsyncIterable<unknown>): Promise<Ui
   return Buffer.concat(chunks)
 }
 
-/** Returns the Fault for a PATH argument, or a file below one, that cannot be read. */
+/**
+ * Creates the `unreadablePath` error for a PATH argument, or a file inside a directory argument, that cannot be read.
+ */
 export function unreadable(path: string, why: string, cause?: unknown): Fault<PathFault> {
   return new Fault({ code: 'unreadablePath', path }, `cannot read ${path === '-' ? 'stdin' : path}: ${why}`, cause)
 }

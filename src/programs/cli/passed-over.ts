@@ -1,15 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Objects whose values are filled in later are skipped. References to them must not be reported as missing. */
+/**
+ * Handles unrendered templates, whose objects are skipped because their values are substituted later. References to
+ * skipped objects must not be reported as missing.
+ */
 import type { Problem } from '../../lib/problem.ts'
 import { METALLB_KINDS } from '../../manifests/schema.ts'
 
-/** Returns the kinds of the skipped objects. A template that could not be read may contain any kind. */
+/**
+ * Returns the kinds of the objects that were skipped as unrendered templates. A template that could not be parsed may
+ * contain any kind.
+ */
 export function passedOverIn(problems: readonly Problem[]): ReadonlySet<string> {
   const kinds = new Set(problems.filter(({ code }) => code === 'unrendered').map(({ object }) => object.kind))
   return kinds.has('') ? new Set([...kinds, ...METALLB_KINDS, 'Secret']) : kinds
 }
 
-/** The kind that each code reports as missing. */
+/** Maps each problem code for a dangling reference to the kind of the missing object. */
 const MISSING: Readonly<Record<string, string>> = {
   unknownPool: 'IPAddressPool',
   unknownPeer: 'BGPPeer',
@@ -18,7 +24,10 @@ const MISSING: Readonly<Record<string, string>> = {
   unknownSecret: 'Secret',
 }
 
-/** Whether something may only seem missing, because an object of one of these kinds cannot be used. */
+/**
+ * Returns true if the problem reports a missing object whose kind is in `skippedKinds`. The object may then exist but
+ * have been skipped or be invalid.
+ */
 export function seemsMissing({ code }: Problem, unusable: ReadonlySet<string>): boolean {
   const kind = MISSING[code]
   return kind !== undefined && unusable.has(kind)

@@ -39,7 +39,7 @@ function names({ entries }: ManifestObjects): string[] {
   return entries.map(({ key }) => key)
 }
 
-test('a directory is read as a whole, in bytewise order of paths, without hidden and other names', () =>
+test('loadManifests reads a directory recursively in bytewise path order, skipping hidden and non-manifest files', () =>
   within(
     {
       'b.yaml': service('b'),
@@ -56,29 +56,29 @@ test('a directory is read as a whole, in bytewise order of paths, without hidden
     },
   ))
 
-test('a file that is named is read whatever its name, and arguments keep their order', () =>
+test('loadManifests reads explicitly named files in argument order, regardless of their extension', () =>
   within({ 'z.txt': service('z'), 'a.yaml': service('a') }, async (dir) => {
     const read = await readPaths([join(dir, 'z.txt'), join(dir, 'a.yaml')], OPTIONS)
     assert.deepEqual(names(read), ['Service/default/z', 'Service/default/a'])
   }))
 
-test('a link that leads back is not followed, one that leads elsewhere is', () =>
+test('loadManifests follows symlinks to other directories but not symlink cycles', () =>
   within({ 'in/a.yaml': service('a'), 'out/b.yaml': service('b') }, async (dir) => {
     symlinkSync(dir, join(dir, 'in/back'))
     symlinkSync(join(dir, 'out'), join(dir, 'in/out'))
     const read = await readPaths([join(dir, 'in')], OPTIONS)
-    // `back` leads to a directory that is a parent only in the file system, so its files are read once.
+    // `back` points to a parent of the argument that has not been visited yet, so its files are read once.
     assert.ok(names(read).includes('Service/default/b'))
   }))
 
-test('links that lead to too many files are refused, so that reading ends', () =>
+test('loadManifests rejects a directory whose symlinks expand to too many manifests', () =>
   within(Object.fromEntries(Array.from({ length: 400 }, (_, at) => [`in/${at}.yaml`, ''])), async (dir) => {
     for (let at = 0; at < 125; at++) symlinkSync('in', join(dir, `link-${at}`))
     const expected = `cannot read ${dir}: with its links, it has more than 50000 manifests`
     await assert.rejects(readPaths([dir], OPTIONS), { message: expected })
   }))
 
-test('objects of other kinds are counted and not looked at, also those without a name', () =>
+test('loadManifests counts objects of unrelated kinds without validating them, even if they have no name', () =>
   within(
     {
       'a.yaml': [
@@ -101,7 +101,7 @@ test('objects of other kinds are counted and not looked at, also those without a
     },
   ))
 
-test('of an object that stands twice the later one counts, and the problem names both places', () =>
+test('loadManifests uses the last definition of a duplicate object and reports both positions', () =>
   within({ 'a.yaml': service('web', '{ type: A }'), 'b.yaml': `\n${service('web', '{ type: B }')}` }, async (dir) => {
     const [a, b] = [join(dir, 'a.yaml'), join(dir, 'b.yaml')]
     const read = await readPaths([b, a], OPTIONS)
@@ -116,7 +116,7 @@ test('of an object that stands twice the later one counts, and the problem names
     assert.match(problem.message, new RegExp(`${b}:2 and ${a}:1`))
   }))
 
-test('an object that cannot be used leaves the place to a usable one of its name', () =>
+test('loadManifests prefers a valid object to an invalid one with the same name', () =>
   within(
     {
       'a.yaml': pool('a', '[192.0.2.0/24]') + '---\n' + pool('a', '7'),
@@ -142,7 +142,7 @@ function pool(name: string, addresses: string): string {
   return `apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: { name: ${name} }\nspec: { addresses: ${addresses} }\n`
 }
 
-test('a problem gets the file, line and column of its field, and the line can be shown', () =>
+test('loaded manifests resolve a problem to the file, line and column of its field and return the source line', () =>
   within({ 'a.yaml': 'apiVersion: v1\nkind: Service\nmetadata:\n  name: web\nspec:\n  ports: []\r\n' }, async (dir) => {
     const read = await readPaths([dir], OPTIONS)
     const object = { kind: 'Service', namespace: 'default', name: 'web' }
@@ -156,7 +156,7 @@ test('a problem gets the file, line and column of its field, and the line can be
     assert.equal(read.locate(stranger), stranger)
   }))
 
-test('what is named and cannot be read at all is a fault; below a directory it is a warning, and the others are read', () =>
+test('loadManifests throws for an unreadable argument but only warns about an unreadable file inside a directory', () =>
   within({ 'big.yaml': '', 'a.yaml': service('a') }, async (dir) => {
     const gone = join(dir, 'gone.yaml')
     await assert.rejects(readPaths([gone], OPTIONS), (thrown: unknown) => {
@@ -177,7 +177,7 @@ test('what is named and cannot be read at all is a fault; below a directory it i
     ])
   }))
 
-test('a pipe may be named, as the shell does for <(…)', () =>
+test('loadManifests reads a named pipe, as created by shell process substitution', () =>
   within({}, async (dir) => {
     const pipe = join(dir, 'pipe')
     execFileSync('mkfifo', [pipe])
@@ -185,7 +185,7 @@ test('a pipe may be named, as the shell does for <(…)', () =>
     assert.deepEqual(names(read), ['Service/default/web'])
   }))
 
-test('UTF-16 is a problem only in a file that may concern us', () =>
+test('loadManifests reports UTF-16 encoding only for files that may be relevant to MetalLB', () =>
   within({}, async (dir) => {
     const write = (name: string, text: string) =>
       writeFileSync(join(dir, name), Buffer.from(`\ufeff${text}`, 'utf16le'))
@@ -197,7 +197,7 @@ test('UTF-16 is a problem only in a file that may concern us', () =>
     assert.deepEqual([...read.ignored], [['other documents', 1]])
   }))
 
-test('bytes that are no text are a problem of the file', () =>
+test('loadManifests reports notText for a relevant file with binary content', () =>
   within({ 'a.yaml': 'metallb.io: \u0000', 'b.yaml': 'a: \u0000' }, async (dir) => {
     const read = await readPaths([dir], OPTIONS)
     assert.deepEqual(

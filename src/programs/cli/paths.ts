@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the PATH arguments of `simulate` and `check` (files, directories, and `-` for stdin) into objects that know
- * their place. Any content, however broken or hostile, results in a Problem or an object (limits: manifests/).
+ * Loads the PATH arguments of `simulate` and `check` (files, directories, and `-` for stdin) as objects with source
+ * positions. Any content, even malformed or malicious, yields either a Problem or an object. See manifests/ for the
+ * size limits.
  */
 import { dirname, join, normalize } from 'node:path'
 import { isRecord, listAt } from '../../lib/unchecked.ts'
@@ -10,18 +11,24 @@ import { type FileBytes, type ManifestFile, readManifest, unreadFile } from '../
 import { readYaml } from '../../manifests/yaml.ts'
 import { openPath, unreadable } from './open-path.ts'
 
-/** Namespace of the metallb.io objects that count; null: the one that the files use. */
+/**
+ * Options for loading manifests. `namespace` is the namespace in which metallb.io objects take effect, or null to
+ * detect it from the files.
+ */
 type ReadPathsOptions = Readonly<{ namespace: string | null; stdinName?: string }>
 
 export type PathFiles = Readonly<{ files: readonly ManifestFile[]; namespace: string }>
 
-/** Where metallb.io objects count unless --namespace says otherwise. */
+/** Namespace in which metallb.io objects take effect unless --namespace overrides it. */
 export const USUAL_NAMESPACE = 'metallb-system'
 
 /**
- * Reads files in the order of the arguments, and directories as a whole, in bytewise order of paths (`*.yaml`, `*.yml`,
- * `*.json`, no hidden names). Files may contain anything (manifests/mixed.ts); patches of a kustomization.yaml are
- * skipped. An unreadable file below a directory causes a warning. Throws PathFault for an unreadable argument.
+ * Loads manifests in argument order. Directories are read recursively in bytewise path order (`*.yaml`, `*.yml` and
+ * `*.json`, excluding hidden names). Files may also contain unrelated documents (see manifests/mixed.ts), and the
+ * patches listed in a kustomization.yaml are skipped.
+ *
+ * An unreadable file inside a directory produces a warning. Throws an OperationalError with code `unreadablePath` if an
+ * argument cannot be read.
  */
 export async function readFiles(paths: readonly string[], options: ReadPathsOptions): Promise<PathFiles> {
   if (paths.filter((path) => path === '-').length > 1) throw unreadable('-', 'it is named twice, and can be read once')
@@ -38,7 +45,10 @@ export async function readFiles(paths: readonly string[], options: ReadPathsOpti
   return { files: [...files, ...unread], namespace }
 }
 
-/** The same for files whose content is already here. */
+/**
+ * Parses manifests from file contents that are already in memory, skipping Kustomize patches. Detects the MetalLB
+ * namespace if none is given.
+ */
 export function readContents(contents: readonly FileBytes[], { namespace }: ReadPathsOptions): PathFiles {
   const patches = new Set(contents.flatMap(patchesIn))
   const manifests = contents.filter(({ file }) => !patches.has(normalize(file)))
@@ -50,7 +60,7 @@ export function readContents(contents: readonly FileBytes[], { namespace }: Read
 
 const LISTS_OF_PATCHES = ['patches', 'patchesStrategicMerge', 'patchesJson6902']
 
-/** Returns the files that a `kustomization.yaml` names as patches: they look like objects but are only parts. */
+/** Returns the paths that a `kustomization.yaml` lists as patches. Patches look like objects but are only fragments. */
 function patchesIn({ file, bytes }: FileBytes): readonly string[] {
   if (!/(?:^|\/)kustomization\.ya?ml$/.test(file)) return []
   const { value } = readYaml(String(bytes))
@@ -63,10 +73,16 @@ function readAll(contents: readonly FileBytes[], namespace: string): readonly Ma
   return contents.map((content) => toEnd(readManifest(content, { namespace, reads, isMixed: true })))
 }
 
-/** Matches the namespace of any object, whatever its kind. The name alone, as in a policy, does not count. */
+/**
+ * Matches a `namespace: metallb-system` field in an object of any kind. A bare mention of the name, such as in a
+ * policy, does not match.
+ */
 const IN_USUAL_NAMESPACE = new RegExp(`namespace["']?\\s*:\\s*["']?${USUAL_NAMESPACE}\\b`, 'i')
 
-/** Returns the namespace in which MetalLB is installed. It is never `default`: objects there only lack a namespace. */
+/**
+ * Infers from the manifests the namespace in which MetalLB is installed. Never returns `default`, because objects end
+ * up there only by omitting their namespace.
+ */
 function homeOf(files: readonly ManifestFile[]): string {
   const strays = files.flatMap(({ problems }) => problems.filter(({ code }) => code === 'wrongNamespace'))
   const [home = USUAL_NAMESPACE, ...others] = new Set(strays.map(({ object }) => object.namespace))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The command line as a user types it. */
+/** Tests the command-line parsing of the `metallb` binary by running it as a subprocess. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -23,13 +23,13 @@ const REFUSED: readonly (readonly [line: string, sentence: string])[] = [
   ['status -oyaml', 'metallb status: --output is "yaml", which is not one of table, json'],
 ]
 for (const [line, sentence] of REFUSED) {
-  test(`metallb ${line}: ${sentence}`, () => {
+  test(`"metallb ${line}" exits with status 2 and prints: ${sentence}`, () => {
     const { status, stdout, stderr } = metallb(line)
     assert.deepEqual([status, stdout, stderr.split('\n')[0]], [2, '', sentence])
   })
 }
 
-test('--help lists all programs, or those of several clusters', () => {
+test('metallb --help lists all commands, and fleet --help lists the fleet subcommands', () => {
   const all = metallb('--help').stdout
   for (const name of ['speaker', 'check PATH...', 'fleet COMMAND']) assert.ok(all.includes(`\n  ${name} `), name)
   assert.match(metallb('fleet --help').stdout, /^Usage: metallb fleet COMMAND\n[^]*\n {2}check \[PATH\]\.\.\. /)

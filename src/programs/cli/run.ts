@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The commands for people. Each is loaded only when it runs, so that `--help` is fast. */
+/**
+ * Defines the CLI commands and dispatches to them. Each command's module is imported lazily so that `--help` is fast.
+ */
 import { nearest } from '../../lib/nearest.ts'
 import { writeText } from '../../lib/output.ts'
 import { VERSION } from '../../lib/version.ts'
@@ -21,7 +23,7 @@ const NAMESPACE = {
 
 type Programs = Readonly<Record<string, Program>>
 
-/** Commands for several clusters. */
+/** The multi-cluster subcommands of `metallb fleet`. */
 const FLEET: Programs = {
   check: program({
     about:
@@ -142,7 +144,7 @@ const COMMANDS: Programs = {
     run: async ({ values: { command, 'run-dir': runDir } }) =>
       await (await import('./vtysh/main.ts')).main({ command, runDir }),
   }),
-  // For `kubectl metallb failover-test`, which runs it in a speaker's Pod.
+  // `kubectl metallb failover-test` runs this command in a speaker Pod.
   'probe-address': program({
     about: 'Connects to an address again and again, as a client on the network would. Says the longest gap.',
     words: 'ADDRESS:PORT',
@@ -155,8 +157,8 @@ const COMMANDS: Programs = {
 }
 
 /**
- * Runs the command that `args` begin with. `--help` also lists the daemons. It is not an error if the reader closes our
- * output early (`| head`).
+ * Runs the CLI command named by the first argument. `daemons` are additional commands, which `--help` also lists. A
+ * closed stdout (EPIPE, as with `| head`) is not treated as an error.
  */
 export async function run(args: readonly string[], daemons: Programs): Promise<void> {
   copyEnvironment()
@@ -169,7 +171,10 @@ export async function run(args: readonly string[], daemons: Programs): Promise<v
   else await choose({ ...daemons, ...COMMANDS }, '', first === 'help' ? [...rest, '--help'] : args)
 }
 
-/** `before` is what the user wrote before `args`: nothing, or `fleet`. */
+/**
+ * Runs the named command from `commands`, or prints the usage or an unknown-command error. `parentCommand` is `fleet`
+ * for its subcommands and empty at the top level.
+ */
 async function choose(programs: Programs, before: string, [name = '', ...args]: readonly string[]): Promise<void> {
   const chosen = Object.hasOwn(programs, name) ? programs[name] : undefined
   if (chosen) return await chosen.start(`${before} ${name}`.trim(), args)

@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The screen of `status` and `fleet status`: sections with trouble first, and one line for each section without. */
+/**
+ * Renders the sectioned output of `status` and `fleet status`. Sections with problems come first, and each healthy
+ * section is summarized in one line.
+ */
 
 import { printable } from '../daemon/text-table.ts'
 import { EXIT, type Printout } from './exit.ts'
 import { type Item, itemLines } from './finding-text.ts'
 import { type Layout, wrapped } from './layout.ts'
 
-/** `items` are what needs attention: a headline, and sentences about it. `rest` are lines about everything else. */
+/**
+ * One titled section of the `status` output. `items` are the problems that need attention, and `rest` are additional
+ * informational lines.
+ */
 export type ScreenSection = Readonly<{
   title: string
   summary: string
@@ -16,7 +22,10 @@ export type ScreenSection = Readonly<{
 
 const TITLE_WIDTH = 'CONFIGURATION'.length
 
-/** Returns the screen, and status 1 if something needs attention. Text from the cluster cannot control the terminal. */
+/**
+ * Renders the headline and sections of a status report, with exit code 1 if any section has a problem. Control
+ * characters in text from the cluster are escaped.
+ */
 export function screenWith(headline: string, sections: readonly ScreenSection[], layout: Layout): Printout {
   const { width, paint } = layout
   const sorted = sections.toSorted((a, b) => Number(b.items.length > 0) - Number(a.items.length > 0))
@@ -36,7 +45,7 @@ export function screenWith(headline: string, sections: readonly ScreenSection[],
   }
 }
 
-/** `1 warning`, `2 warnings`. */
+/** Formats a number with a singular or plural noun, such as `1 warning` or `2 warnings`. */
 export function count(number: number, what: string, plural = `${what}${what.endsWith('s') ? 'es' : 's'}`): string {
   return `${number} ${number === 1 ? what : plural}`
 }

@@ -74,7 +74,7 @@ test('AddressApprover writes nothing while no pool lists a class', async (contex
   assert.deepEqual(state.writes, [])
 })
 
-test('AddressApprover revokes an approval as soon as it may write again', async (context) => {
+test('AddressApprover revokes an approval as soon as writes are permitted again', async (context) => {
   const { state, claim, store, publish } = setUp(context)
   claim('tenant/gateway', 'fd00::1')
   await publish()
@@ -93,7 +93,7 @@ test('AddressApprover only revokes approvals while it has no valid configuration
   assert.deepEqual(await publish(), ['a/gw1 fd00::1'])
 })
 
-test('AddressApprover limits each namespace and the list, and keeps the stored approvals', async (context) => {
+test('AddressApprover enforces the per-namespace and total limits and keeps published approvals', async (context) => {
   const { approver, state, claim, publish } = setUp(context)
   approver.apply({ type: 'applied', object: buildList('z/old fd00::1') })
   for (let tenant = 1; tenant <= 6; tenant++)

@@ -27,14 +27,18 @@ export type AddressApproverOptions = Place & Readonly<{ mayWrite(): boolean; clo
 type ForeignService = Pick<AnnouncedService, 'loadBalancerClass' | 'ingress'>
 type Pools = Pick<Model, 'pools' | 'poolIndex'>
 
-/** Keeps one tenant from filling the list. */
+/** Maximum number of approved addresses per namespace, so that one tenant cannot fill the list. */
 export const MAX_APPROVALS_PER_NAMESPACE = 1000
-/** The rate limit for writes, because every speaker receives the whole list each time. */
+/**
+ * Minimum interval between ConfigMap writes. Writes are rate-limited because every speaker receives the whole list each
+ * time.
+ */
 const WRITE_INTERVAL_MS = 1000
 
 /**
- * Publishes which addresses speakers may announce for Services of other classes (model/approved-addresses.ts): those in a pool
- * that lists the class, unless they are reserved or retained for others. Every replica tracks the objects, and the leader writes.
+ * Publishes a ConfigMap with the addresses that speakers may announce for Services of other load balancer classes
+ * (model/approved-addresses.ts). An address is approved if its pool lists the class and it is not reserved or retained
+ * for another Service. Every replica tracks the objects; only the leader writes.
  */
 export class AddressApprover {
   readonly #options: AddressApproverOptions
@@ -42,12 +46,12 @@ export class AddressApprover {
   readonly #faults: FaultLog
   readonly #closing = new AbortController()
   readonly #reservations = new ReservationCache((address) => this.#findClasses(address)?.length !== 0)
-  /** The class of each Service of another class, and the addresses in its status. */
+  /** Load balancer class and status addresses of each Service of another class, keyed by `namespace/name`. */
   readonly #classes = new Map<string, string>()
   readonly #addresses = new AddressLists()
-  /** Null while there is no valid configuration. */
+  /** The address pools in use; null while there is no valid configuration. */
   #pools: Pools | null = null
-  /** The ConfigMap as the watch has last reported it. */
+  /** The approved-addresses ConfigMap as last delivered by the watch. */
   #stored: KubeObject | null = null
   #isStale = true
   #isLeading = false
@@ -66,7 +70,7 @@ export class AddressApprover {
     })
   }
 
-  /** Takes any event, and ignores all but those about AddressReservations and the ConfigMap. */
+  /** Applies a watch event. Ignores all objects except AddressReservations and the approved-addresses ConfigMap. */
   apply(event: ObjectEvent): void {
     const { type, object } = event
     if (object.metadata.namespace !== this.#options.namespace) return
@@ -79,7 +83,10 @@ export class AddressApprover {
     }
   }
 
-  /** Takes the Service with this key (`namespace/name`); undefined if it is deleted or of our class. */
+  /**
+   * Updates the tracked Service `key` (`namespace/name`). Pass undefined if it was deleted or has a class that this
+   * controller handles.
+   */
   setService(key: string, service: ForeignService | undefined): void {
     const before = [this.#classes.get(key), ...this.#addresses.get(key)].join()
     if (service) this.#classes.set(key, service.loadBalancerClass ?? NO_CLASS)
@@ -88,14 +95,17 @@ export class AddressApprover {
     this.#isStale ||= before !== [this.#classes.get(key), ...this.#addresses.get(key)].join()
   }
 
-  /** Takes the pools in use. */
+  /** Sets the address pools in use and marks the approval list as stale. */
   setPools(pools: Pools): void {
     this.#pools = pools
     this.#reservations.reindex()
     this.#isStale = true
   }
 
-  /** Writes the list if it has changed. Only the leader calls this, after it has passed on all events. */
+  /**
+   * Schedules a write of the approval list if it has changed. Only the leader calls this, after applying all pending
+   * events.
+   */
   publish(): void {
     if (this.#isLeading && !this.#isStale) return
     this.#isLeading = true
@@ -103,7 +113,7 @@ export class AddressApprover {
     this.#queue.add(APPROVED_ADDRESSES)
   }
 
-  /** Writes nothing more until the next `publish`. */
+  /** Suspends ConfigMap writes until the next call of `publish`. */
   stopLeading(): void {
     this.#isLeading = false
   }
@@ -113,19 +123,23 @@ export class AddressApprover {
     this.#closing.abort()
   }
 
-  /** Returns spec.announceClasses of the address's pool; null while the pools are unknown. */
+  /** Returns spec.announceClasses of the pool that contains the address, or null while the pools are unknown. */
   #findClasses(address: string): readonly string[] | null {
     if (!this.#pools) return null
     const ip = parseIp(address)
     return (ip && this.#pools.poolIndex.find(ip)?.announceClasses) ?? []
   }
 
-  /** Returns the valid approvals within the limits. Stored ones come first, so that a full list withdraws no address. */
+  /**
+   * Returns the valid approvals, truncated to the per-namespace and total limits. Already published approvals take
+   * precedence, so that a full list never withdraws an address.
+   */
   #selectApprovals(stored: ReadonlySet<string>): ReadonlySet<string> {
     const valid = [...this.#classes].flatMap(([service, className]) =>
       this.#addresses.get(service).flatMap((address) => {
         const approval = formatApproval(service, address)
-        // Speakers may have pools while this controller has none. It then only revokes approvals.
+        // Speakers may have a valid configuration while this controller has none. In that case, approvals are only
+        // revoked, never added.
         const isListed = this.#findClasses(address)?.includes(className) ?? stored.has(approval)
         return isListed && this.#reservations.permits(service, address) ? [approval] : []
       }),
@@ -154,14 +168,14 @@ export class AddressApprover {
     const isNeeded = object !== null || this.#pools?.pools.some(({ announceClasses }) => announceClasses.length > 0)
     if (!this.#isLeading || !isNeeded) return
     if (!mayWrite()) {
-      // The Lease may still be renewed in time, and a revocation must not be lost then.
+      // Requeue, because the Lease may still be renewed in time and a revocation must not be lost.
       await sleep(clock, WRITE_INTERVAL_MS, this.#closing.signal)
       return this.#queue.add(APPROVED_ADDRESSES)
     }
     const stored = object ? parseApprovals(object) : new Set<string>()
     const approvals = this.#selectApprovals(stored)
     if (!object || approvals.symmetricDifference(stored).size > 0) {
-      // The version keeps a former leader from overwriting a newer list.
+      // The resourceVersion precondition prevents a former leader from overwriting a newer list.
       const metadata = { name: APPROVED_ADDRESSES, namespace, resourceVersion: object?.metadata.resourceVersion }
       try {
         await api.request({
@@ -173,7 +187,7 @@ export class AddressApprover {
         })
         this.#faults.solved()
       } catch (thrown) {
-        // After a conflict the watch delivers the newer version, and then the list is reconciled again.
+        // After a conflict, the watch delivers the newer version, which triggers another reconcile.
         if (!hasCode(thrown, 'conflict')) throw thrown
       }
     }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Random histories in which three tenants compete for a small pool: they create and delete Services, request addresses, and have
- * addresses written into statuses, while the wall clock jumps and leaders change. The model counts real time and nothing else.
+ * Randomized test of address ownership. Three tenants compete for a small pool: they create and delete Services,
+ * request addresses, and write addresses into statuses, while the wall clock jumps and the leader changes. The
+ * reference model uses only monotonic time.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -19,7 +20,7 @@ type Coverage = Record<'returned' | 'ownReassigned' | 'foreignReassigned' | 'sta
 
 class History {
   readonly #cluster = new ControllerFixture(POOL_SIZE)
-  /** What each deleted Service may count on, until a time on the monotonic clock. */
+  /** The address that must stay retained for each deleted Service, and the monotonic deadline. */
   readonly #expected = new Map<string, Readonly<{ address: string; untilMs: number }>>()
   readonly #steps: string[] = []
   readonly #coverage: Coverage
@@ -43,7 +44,7 @@ class History {
         this.#check(untilMs <= cluster.clock.monotonicMs() || retained.get(address) === key, `${key} lost ${address}`)
     }
     await cluster.advance(KEEP_MS + 1000)
-    this.#check(this.#readRetained().size === 0, 'an address is retained for longer than keepFor')
+    this.#check(this.#readRetained().size === 0, 'an address was retained for longer than retainFor')
     await cluster.stop()
   }
 
@@ -79,7 +80,10 @@ class History {
       this.#check(!this.#cluster.isAnnounced(key), `${address} of ${owner} is announced for ${key}`)
       if (!this.#cluster.findService(owner)) {
         await this.#apply(owner, {})
-        this.#check(this.#cluster.readAddress(owner) === address, `${key} keeps ${owner} from ${address}`)
+        this.#check(
+          this.#cluster.readAddress(owner) === address,
+          `${key} prevents ${owner} from getting ${address} back`,
+        )
       }
       this.#coverage.statusIgnored++
     }
@@ -97,7 +101,7 @@ class History {
     const had = cluster.readAddress(key)
     await cluster.apply(key, fields)
     const address = cluster.readAddress(key)
-    // A Service that waits would get an address in a later step, unchecked.
+    // Delete a pending Service, because it would get an address in a later step without being checked.
     if (address === '') return await cluster.delete(key)
     this.#expected.delete(key)
     this.#check(address !== RESERVED.address || key === RESERVED.service, `${key} got the reserved address`)
@@ -115,7 +119,7 @@ class History {
     this.#coverage[isOwn ? 'ownReassigned' : 'foreignReassigned']++
   }
 
-  /** The Service for which each address is retained, according to the API server. */
+  /** Returns the owning Service of each retained address, as recorded in the API server. */
   #readRetained(): ReadonlyMap<string, string> {
     const statuses = SERVICES.map((key) => this.#cluster.readStatus(`service.${key.replace('/', '.')}`))
     const retained = statuses.filter(({ state }) => state === 'Kept')
@@ -128,13 +132,14 @@ class History {
 
   #pick<T>(choices: readonly T[]): T {
     this.#state = (Math.imul(this.#state, 1664525) + 1013904223) >>> 0
-    return choices[(this.#state >>> 12) % choices.length] ?? assert.fail('there is no choice')
+    return choices[(this.#state >>> 12) % choices.length] ?? assert.fail('cannot pick from an empty list')
   }
 }
 
-test('Controller: in random histories, another namespace gets a retained address only from a full pool, and never a reserved one', async (context) => {
+test('Controller gives a retained address to another namespace only if the pool is full, and never a reserved one (randomized)', async (context) => {
   const coverage = { returned: 0, ownReassigned: 0, foreignReassigned: 0, statusIgnored: 0 }
   for (let seed = 1; seed <= Number(process.env['FUZZ_RUNS'] ?? 15); seed++) await new History(seed, coverage).run()
   context.diagnostic(JSON.stringify(coverage))
-  for (const [what, count] of Object.entries(coverage)) assert.ok(count >= 10, `only ${count} times ${what}`)
+  for (const [what, count] of Object.entries(coverage))
+    assert.ok(count >= 10, `case ${what} was covered only ${count} times`)
 })

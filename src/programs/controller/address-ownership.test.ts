@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A reserved or retained address goes only to its owner, and an outdated reservation changes no address. */
+/**
+ * Tests that a reserved or retained address is assigned only to its owner, and that an outdated reservation changes no
+ * assignment.
+ */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { ControllerFixture, GATEWAY, HOUR_MS } from '../../../test/ipam/controller-fixture.ts'
@@ -29,7 +32,7 @@ const CLAIMS: Readonly<Record<string, (cluster: ControllerFixture) => Promise<vo
 }
 
 for (const [name, claim] of Object.entries(CLAIMS)) {
-  test(`Controller: an address that is ${name} is not honoured in the status of another tenant's Gateway`, async (context) => {
+  test(`Controller ignores an address that is ${name} in the status of another tenant's Gateway`, async (context) => {
     const cluster = await startCluster(context)
     await claim(cluster)
     await cluster.apply('tenant/gateway', { spec: GATEWAY, address: FIRST })
@@ -40,7 +43,7 @@ for (const [name, claim] of Object.entries(CLAIMS)) {
     assert.equal(cluster.readAddress('bank/web'), FIRST)
   })
 
-  test(`Controller: an address that is ${name} is removed from the status of another tenant's Service`, async (context) => {
+  test(`Controller removes an address that is ${name} from the status of another tenant's Service`, async (context) => {
     const cluster = await startCluster(context)
     await claim(cluster)
     await cluster.apply('tenant/web')
@@ -48,7 +51,7 @@ for (const [name, claim] of Object.entries(CLAIMS)) {
     assert.equal(cluster.readAddress('tenant/web'), '192.0.2.2')
   })
 
-  test(`Catalog: an address that is ${name} is announced for its owner's Gateway`, async (context) => {
+  test(`speaker announces an address that is ${name} for its owner's Gateway`, async (context) => {
     const cluster = await startCluster(context)
     await claim(cluster)
     await cluster.apply('bank/web', { spec: GATEWAY, address: FIRST })
@@ -56,7 +59,7 @@ for (const [name, claim] of Object.entries(CLAIMS)) {
   })
 }
 
-test('Catalog: the address of a Service that is deleted while no controller runs is not announced for a Gateway', async (context) => {
+test('speaker does not announce a Gateway with the retained address of a Service deleted while no controller was running', async (context) => {
   const cluster = await startCluster(context)
   await cluster.apply('bank/web')
   await cluster.stop()
@@ -68,7 +71,7 @@ test('Catalog: the address of a Service that is deleted while no controller runs
   assert.equal(cluster.isAnnounced('tenant/gateway'), true)
 })
 
-test('Controller: an address is no longer retained when it is written into the status of a Service of the same namespace', async (context) => {
+test('Controller stops retaining an address that appears in the status of another Service in the same namespace', async (context) => {
   const cluster = await startCluster(context)
   await retainFirst(cluster)
   await cluster.apply('bank/other', { address: FIRST })
@@ -77,20 +80,20 @@ test('Controller: an address is no longer retained when it is written into the s
 
 const isRetained = (cluster: ControllerFixture) => cluster.readStatus('service.bank.web')['state'] === 'Kept'
 
-/** Hours by which the wall clock is set before the deletion, after it, and after the optional restart. */
+/** Wall clock jumps in hours: before the Service is deleted, after that, and after the optional controller restart. */
 const JUMPS = [
   ['forward and back', [0, 48, -48], false],
-  ['forward for good', [0, 48, 0], false],
-  ['back for good', [0, -48, 0], false],
-  ['forward, and another leader starts', [0, 48, 0], true],
-  ['forward, another leader starts, and back', [0, 4800, -4800], true],
-  ['forward by less than keepFor, another leader starts, and back', [0, 23, -23], true],
-  ['back before the deletion, and is right under the next leader', [-48, 48, 0], true],
-  ['forward before the deletion, and is right under the next leader', [4800, -4800, 0], true],
+  ['forward permanently', [0, 48, 0], false],
+  ['back permanently', [0, -48, 0], false],
+  ['forward before a leader change', [0, 48, 0], true],
+  ['forward before a leader change and back after it', [0, 4800, -4800], true],
+  ['forward by less than retainFor before a leader change and back after it', [0, 23, -23], true],
+  ['back before the deletion and is corrected before a leader change', [-48, 48, 0], true],
+  ['forward before the deletion and is corrected before a leader change', [4800, -4800, 0], true],
 ] as const
 
 for (const [name, [before, after, last], restarts] of JUMPS) {
-  test(`Controller: an address is retained for keepFor when the clock jumps ${name}`, async (context) => {
+  test(`Controller retains an address for exactly retainFor when the wall clock jumps ${name}`, async (context) => {
     const cluster = await startCluster(context)
     cluster.clock.stepWall(before * HOUR_MS)
     await retainFirst(cluster)
@@ -106,7 +109,7 @@ for (const [name, [before, after, last], restarts] of JUMPS) {
   })
 }
 
-test('Controller: a restart does not extend keepFor', async (context) => {
+test('Controller does not extend the retention period of an address on restart', async (context) => {
   const cluster = await startCluster(context)
   await retainFirst(cluster)
   await cluster.advance(20 * HOUR_MS)
@@ -118,7 +121,7 @@ test('Controller: a restart does not extend keepFor', async (context) => {
 const MOVE = { addresses: [FIRST], service: 'shop/new', takeFrom: 'shop/old', namespaces: ['shop'] }
 const readMoved = (cluster: ControllerFixture) => ['shop/old', 'shop/new'].map((key) => cluster.readAddress(key))
 
-/** Completes a move, which another load balancer then undoes while no controller runs. */
+/** Completes an address move, then reverts it as another load balancer would while no controller is running. */
 async function moveAndUndo(cluster: ControllerFixture, oldAddress: string): Promise<void> {
   await cluster.apply('shop/old')
   await cluster.apply('shop/new')
@@ -130,7 +133,7 @@ async function moveAndUndo(cluster: ControllerFixture, oldAddress: string): Prom
 }
 
 for (const oldAddress of [FIRST, '192.0.2.7']) {
-  test(`Controller: a completed move does not run again when its source has ${oldAddress}`, async (context) => {
+  test(`Controller does not repeat a completed address move when the source Service has ${oldAddress}`, async (context) => {
     const cluster = await startCluster(context)
     await moveAndUndo(cluster, oldAddress)
     for (let restart = 0; restart < 2; restart++) {
@@ -141,7 +144,7 @@ for (const oldAddress of [FIRST, '192.0.2.7']) {
   })
 }
 
-test('Controller: a completed move runs again when the administrator orders it again', async (context) => {
+test('Controller repeats a completed address move after the administrator clears movedFrom and movedTo', async (context) => {
   const cluster = await startCluster(context)
   await moveAndUndo(cluster, FIRST)
   await cluster.start()
@@ -151,7 +154,7 @@ test('Controller: a completed move runs again when the administrator orders it a
 })
 
 for (const unwritten of ['old', 'new']) {
-  test(`Controller: a move is not recorded as completed before the ${unwritten} Service is written`, async (context) => {
+  test(`Controller does not mark an address move as completed before the status of the ${unwritten} Service is written`, async (context) => {
     const cluster = await startCluster(context)
     await cluster.apply('shop/old')
     await cluster.apply('shop/new')
@@ -169,7 +172,7 @@ for (const unwritten of ['old', 'new']) {
   })
 }
 
-test('Controller: a bound Service keeps the other address that it got while no controller ran', async (context) => {
+test('Controller lets a Service bound to a reservation keep a different address that it got while no controller was running', async (context) => {
   const cluster = await startCluster(context)
   const annotations = { [BINDS]: 'door' }
   await cluster.reserve('door', { addresses: [FIRST], namespaces: ['shop'] })
@@ -187,7 +190,7 @@ test('Controller: a bound Service keeps the other address that it got while no c
   assert.equal(cluster.readAddress('shop/front'), FIRST)
 })
 
-test('Controller: a Service keeps a reserved or retained address that it got while no controller ran', async (context) => {
+test('Controller lets a Service keep a reserved or retained address that it got while no controller was running', async (context) => {
   const cluster = await startCluster(context)
   await retainFirst(cluster)
   await cluster.reserve('door', { addresses: ['192.0.2.2'], service: 'bank/front' })

@@ -51,13 +51,15 @@ const bgp = (peers: readonly string[]) =>
 const HOLDS = { holds: true, condition: null }
 const SAID = (word: 'True' | 'False') => ({ holds: true, condition: { status: word, reason: '', message: '' } })
 
-/** The statuses that speakers have written. A new listener first gets all of them, then the changes. */
+/**
+ * Simulates the status objects that speakers have written. A new watch receives the full list first, then the changes.
+ */
 class Speakers {
   readonly #statuses = new Map<string, KubeObject>()
   #stores: readonly Knowledge[] = []
   #listed: Promise<void> = Promise.resolve()
 
-  /** Holds back the answer to a list until the returned function is called. */
+  /** Blocks the initial list until the returned function is called. */
   holdBack(): () => void {
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#listed = promise
@@ -137,7 +139,7 @@ function rig() {
   }
 }
 
-test('nobody announces for ten seconds: False with the reason, once; then somebody does: True, once', async () => {
+test('AnnouncedConditionReconciler writes False once after 10 s without an announcement, and True once when it returns', async () => {
   const { clock, conditions, say, lead, take } = rig()
   await lead()
   conditions.service('default/web', HOLDS)
@@ -154,7 +156,7 @@ test('nobody announces for ten seconds: False with the reason, once; then somebo
   assert.deepEqual(take(), [])
 })
 
-test('a Service that is announced within ten seconds costs no write and no question', async () => {
+test('AnnouncedConditionReconciler does no write or lookup for a Service that is announced within 10 s', async () => {
   const { clock, conditions, say, lead, take, asked } = rig()
   await lead()
   conditions.service('default/web', HOLDS)
@@ -164,7 +166,7 @@ test('a Service that is announced within ten seconds costs no write and no quest
   assert.deepEqual([take(), asked()], [[], 0])
 })
 
-test('a failover: two objects for a moment, then one, then none', async () => {
+test('AnnouncedConditionReconciler ignores a failover and writes False only after the last status object is deleted', async () => {
   const { clock, conditions, say, lead, take } = rig()
   await lead()
   conditions.service('default/web', HOLDS)
@@ -177,7 +179,7 @@ test('a failover: two objects for a moment, then one, then none', async () => {
   assert.deepEqual(take(), ['default/web False notOwner'])
 })
 
-test('BGP counts while it has peers', async () => {
+test('AnnouncedConditionReconciler treats a ServiceBGPStatus as an announcement only while it lists peers', async () => {
   const { clock, conditions, say, lead, take } = rig()
   await lead()
   conditions.service('default/web', HOLDS)
@@ -189,7 +191,7 @@ test('BGP counts while it has peers', async () => {
   assert.deepEqual(take(), ['default/web False notOwner'])
 })
 
-test('what has no address is not silent', async () => {
+test('AnnouncedConditionReconciler ignores Services that have no address or were deleted', async () => {
   const { clock, conditions, lead, take } = rig()
   await lead()
   conditions.service('default/web', HOLDS)
@@ -200,7 +202,7 @@ test('what has no address is not silent', async () => {
   assert.deepEqual(take(), [])
 })
 
-test('only the leader says anything, and a new one waits its own ten seconds', async () => {
+test('AnnouncedConditionReconciler writes only while leading and restarts the grace period in each term', async () => {
   const { clock, conditions, lead, take } = rig()
   conditions.service('default/web', HOLDS)
   await clock.pass(10 * SILENCE_MS)
@@ -215,7 +217,7 @@ test('only the leader says anything, and a new one waits its own ten seconds', a
   assert.deepEqual(take(), ['default/web False notOwner'])
 })
 
-test('what was said and not written before the Lease was lost is said again by the next term', async () => {
+test('AnnouncedConditionReconciler repeats in the next term the writes that were lost with the Lease', async () => {
   const { clock, conditions, say, lead, take } = rig()
   conditions.service('default/web', HOLDS)
   conditions.service('default/back', SAID('False'))
@@ -228,7 +230,7 @@ test('what was said and not written before the Lease was lost is said again by t
   }
 })
 
-test('before everything that speakers have to say was heard, nobody is silent', async () => {
+test('AnnouncedConditionReconciler writes nothing before the speaker status objects have been listed', async () => {
   const { clock, conditions, speakers, lead, take } = rig()
   const heard = speakers.holdBack()
   await lead()
@@ -241,7 +243,7 @@ test('before everything that speakers have to say was heard, nobody is silent', 
   assert.deepEqual(take(), ['default/web False notOwner'])
 })
 
-test('a question that cannot be answered is asked again', async () => {
+test('AnnouncedConditionReconciler retries a failed reason lookup', async () => {
   const { clock, conditions, lead, take, fail } = rig()
   await lead()
   conditions.service('default/web', HOLDS)
@@ -252,7 +254,7 @@ test('a question that cannot be answered is asked again', async () => {
   assert.deepEqual(take(), ['default/web False notOwner'])
 })
 
-test('a late status object is no reason: nothing is said, however long it takes, until a speaker gives one', async () => {
+test('AnnouncedConditionReconciler writes nothing for a missing status object until a reason is known', async () => {
   const { clock, conditions, lead, take, answer } = rig()
   answer(null)
   await lead()
@@ -265,7 +267,7 @@ test('a late status object is no reason: nothing is said, however long it takes,
   assert.deepEqual(take(), ['default/web False noEndpoints'])
 })
 
-test('the reason follows the configuration, and is looked up again after a while; the same one is not written twice', async () => {
+test('AnnouncedConditionReconciler refreshes the reason on a config change and periodically, and skips unchanged reasons', async () => {
   const { clock, conditions, lead, take, answer, asked } = rig()
   await lead()
   conditions.service('default/web', HOLDS)
@@ -282,7 +284,7 @@ test('the reason follows the configuration, and is looked up again after a while
   assert.deepEqual([take(), asked()], [['default/web False notOwner'], 4])
 })
 
-test('a Service that other clusters served changes: whether a node should announce it now is looked up again', async () => {
+test('AnnouncedConditionReconciler looks up the reason again when a Service served by other clusters changes', async () => {
   const { clock, conditions, lead, take, answer } = rig()
   conditions.service('default/web', HOLDS)
   await lead()
@@ -296,7 +298,7 @@ test('a Service that other clusters served changes: whether a node should announ
   assert.deepEqual(take(), ['default/web False noEndpoints'])
 })
 
-test('a strict Service that stands by: its reason stays fresh, although no node begins to announce it', async () => {
+test('AnnouncedConditionReconciler keeps the reason of a single-active Service on standby up to date', async () => {
   const { clock, conditions, answer, lead, take } = rig()
   await lead()
   conditions.service('default/web', { ...HOLDS, isStrict: true })
@@ -307,7 +309,7 @@ test('a strict Service that stands by: its reason stays fresh, although no node 
   }
 })
 
-test('a router restarts: the conditions of 2,000 Services are written at a bounded rate, and only while they are true', async () => {
+test('AnnouncedConditionReconciler rate-limits writes for 2,000 Services after a router restart and drops obsolete ones', async () => {
   const { clock, conditions, say, lead, take } = rig()
   await lead()
   const names = Array.from({ length: 2000 }, (_, index) => `web-${index}`)
@@ -328,10 +330,10 @@ test('a router restarts: the conditions of 2,000 Services are written at a bound
   for (const name of names) say(applied(status(`l2-${name}`, name)))
   const back = await pass(60)
   assert.deepEqual(back.toSorted(), silent.map((line) => line.replace('False notOwner', 'True Announced')).toSorted())
-  assert.ok(most <= CONDITIONS_PER_SECOND + 1, `${most} in a second`)
+  assert.ok(most <= CONDITIONS_PER_SECOND + 1, `${most} writes in one second`)
 })
 
-test('each look is at all that are silent, so those that fell silent one after the other share one', async () => {
+test('AnnouncedConditionReconciler batches the checks of Services that became unannounced in quick succession', async () => {
   const { clock, conditions, lead } = rig()
   await lead()
   for (let service = 0; service < 1000; service++) {
@@ -339,10 +341,10 @@ test('each look is at all that are silent, so those that fell silent one after t
     await clock.pass(2)
   }
   for (let passedMs = 0; passedMs < SILENCE_MS; passedMs += 2) await clock.pass(2)
-  assert(clock.fired < 20, `${clock.fired} looks`)
+  assert(clock.fired < 20, `the timer fired ${clock.fired} times`)
 })
 
-test('AnnouncedConditions: many silent Services of one namespace do not make the reason of another one stale', async () => {
+test('AnnouncedConditionReconciler does not let many unannounced Services in one namespace delay the refresh in another', async () => {
   const { clock, conditions, answer, lead, take } = rig()
   await lead()
   for (let at = 0; at < 500; at++) conditions.service(`tenant/web-${at}`, HOLDS)

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Maintains the condition `metallb.io/Announced` of Services: False, when no status object has said for ten seconds that a
- * node announces their address and a reason is known; True when a node does so again. Status objects can be minutes late,
- * so their lack alone says nothing. A Service that was always announced has no such condition and costs no write.
+ * Maintains the `metallb.io/Announced` condition of Services. It becomes False when no speaker status object has
+ * reported the Service as announced for 10 s and a reason is known, and True when a node announces it again. Status
+ * objects can lag by minutes, so their absence alone is not enough. A Service that has always been announced never gets
+ * the condition and causes no write.
  */
 import type { AnnouncedBy } from '../../advice/status-document.ts'
 import { type Clock, sleep, type Timer } from '../../lib/clock.ts'
@@ -16,59 +17,75 @@ import type { AnnouncementWatch, AnnouncerHooks, SessionsDown } from './announce
 import type { Condition } from './holding.ts'
 import type { SessionCount } from './sessions.ts'
 
-/** Long enough for a failover, and for a new Service whose endpoints are starting. */
+/**
+ * Grace period before a Service is reported as not announced. It covers a failover and the startup of a new Service's
+ * endpoints.
+ */
 export const SILENCE_MS = 10_000
-/** No event says that speakers or endpoints have come or gone, so the reason of a silent Service is looked up again. */
+/**
+ * Interval at which the reason why a Service is not announced is looked up again. Polling is needed because no event
+ * reports changes of speakers or endpoints.
+ */
 export const REVIEW_MS = 30_000
-/** The interval is longer if many are silent, for one look-up in this time. */
+/** Refresh interval added per unannounced Service, which limits the lookup rate when many Services are affected. */
 const REVIEW_EACH_MS = 1000
-/** Minimum interval between two checks; each one checks all silent Services. */
+/** Minimum interval between two passes over all unannounced Services. */
 const STEP_MS = 1000
 
 export type AnnouncedOptions = Readonly<{
   clock: Clock
   log: Log
-  /** Starts following the status objects of the speakers. */
+  /** Starts watching the status objects of the speakers. */
   hear(hooks: AnnouncerHooks): AnnouncementWatch
-  /** Returns why no node announces the Service; null if no reason is known. Throws Fault if it cannot be asked for now. */
+  /**
+   * Resolves with the reason why no node announces the Service, or null if none is known. Rejects with an
+   * OperationalError if the lookup fails.
+   */
   diagnose(service: string, sessions: SessionsDown): Promise<Unannounced | null>
-  /** Passes the condition to the writer of Service statuses. */
+  /** Passes the condition to the Service status writer. */
   write(service: string, condition: Condition): void
-  /** `sessionCounts` may have changed. */
+  /** Called when the BGP session counts may have changed. */
   onSessions(): void
 }>
 
 type Watched = {
-  /** The condition in the API. */
+  /** The Announced condition as last observed in the API server. */
   told: Condition | null
-  /** The same, including a write that is in progress. */
+  /** The most recent Announced condition, including a write that is still in flight. */
   said: Condition | null
   isStrict: boolean
 }
 
-/** `isStrict`: the Service may stand by for long, and its reason says whether the cluster could take over. */
+/**
+ * The state of a Service that affects its Announced condition. `isStrict` marks a single-active Service, which may be
+ * on standby for a long time; its reason then shows whether this cluster could take over.
+ */
 type Held = Readonly<{ holds: boolean; condition: Condition | null; isStrict?: boolean }>
 
 const ANNOUNCED_AGAIN: Condition = { status: 'True', reason: 'Announced', message: '' }
 
-/** Number of look-ups at the same time. */
+/** Maximum number of concurrent lookups of the reason why a Service is not announced. */
 const WORKERS = 4
 
+/** Reconciles the `metallb.io/Announced` condition of Services with the status objects that speakers write. */
 export class AnnouncedConditions {
   readonly #options: AnnouncedOptions
-  /** Services that hold an address. */
+  /** Services that have an address, keyed by `namespace/name`. */
   readonly #services = new Map<string, Watched>()
-  /** Those without a status object that counts: from when on that matters, and when their reason is looked up next. */
+  /**
+   * Services without an effective speaker status object, with the end of their grace period and the time of their next
+   * reason lookup.
+   */
   readonly #silent = new Map<string, { readonly fromMs: number; askAtMs: number }>()
   readonly #queue: WorkQueue
-  /** Follows the status objects while this controller leads. */
+  /** Watch on the speaker status objects; runs only while this controller is the leader. */
   #watch: AnnouncementWatch | null = null
   #lost: ReadonlySet<string> = new Set()
-  /** Whether all status objects that existed at the start of the term have been read. */
+  /** Whether the initial list of speaker status objects for this leadership term has been read. */
   #judges = false
-  /** When the last condition was written, or will be. */
+  /** Monotonic time of the most recently reserved write slot, used to rate-limit condition writes. */
   #turnMs = Number.NEGATIVE_INFINITY
-  /** The reasons of all silent Services are looked up at the next check. */
+  /** Whether the next check must look up the reasons of all unannounced Services again. */
   #isStale = false
   #timer: Timer | undefined
   #timerAtMs = Number.POSITIVE_INFINITY
@@ -87,14 +104,14 @@ export class AnnouncedConditions {
     })
   }
 
-  /** Takes the current state of one of our Services (`namespace/name`) and its condition. */
+  /** Records the current state and Announced condition of the Service `key` (`namespace/name`). */
   service(key: string, { holds, condition, isStrict = false }: Held): void {
     if (!holds) return this.forget(key)
     this.#services.set(key, { told: condition, said: condition, isStrict })
     this.changed(key)
   }
 
-  /** Call it when something has changed that the condition of this Service depends on. */
+  /** Re-evaluates the Announced condition of a Service after one of its inputs has changed. */
   changed(key: string): void {
     const watched = this.#services.get(key)
     if (!watched || !this.#judges) return
@@ -108,41 +125,49 @@ export class AnnouncedConditions {
     this.#wakeAt(fromMs)
   }
 
-  /** Sets the nodes that Kubernetes does not hear from; what their speakers announced no longer counts. */
+  /** Sets the nodes that Kubernetes considers unreachable. Announcements reported by their speakers are ignored. */
   lost(nodes: ReadonlySet<string>): void {
     this.#lost = nodes
     this.#watch?.lost(nodes)
   }
 
-  /** Whether the words of this node's speaker count. */
+  /** Returns whether the node is reachable, in which case the reports of its speaker are used. */
   hears(node: string): boolean {
     return !this.#lost.has(node)
   }
 
-  /** Call it when the configuration changed: the conditions of silent Services may name a reason that is gone. */
+  /**
+   * Schedules a new reason lookup for all unannounced Services. Called after a configuration change, which may make the
+   * current reasons obsolete.
+   */
   reconsider(): void {
     if (this.#silent.size === 0) return
     this.#isStale = true
     this.#wakeAt(0)
   }
 
-  /** Call it when the Service is deleted or no longer ours. */
+  /** Stops tracking a Service that was deleted or is no longer handled by this controller. */
   forget(key: string): void {
     this.#services.delete(key)
     this.#silent.delete(key)
   }
 
-  /** By Service: the nodes that announce it. Null while that is not known: before the term, and at its start. */
+  /**
+   * Returns the announcing nodes of each Service. Returns null on a follower, and on the leader until the status
+   * objects have been listed.
+   */
   announcers(): ReadonlyMap<string, readonly AnnouncedBy[]> | null {
     return this.#judges ? (this.#watch?.all() ?? null) : null
   }
 
-  /** The numbers of sessions, by BGPPeer; null while that is not known. */
+  /** Returns the BGP session counts by BGPPeer name, or null until the status objects have been listed. */
   sessionCounts(): ReadonlyMap<string, SessionCount> | null {
     return this.#judges ? (this.#watch?.sessionCounts() ?? null) : null
   }
 
-  /** Starts a term. Decisions begin when the status objects of all speakers have been read. */
+  /**
+   * Starts a leadership term. Conditions are reconciled only after the status objects of all speakers have been listed.
+   */
   lead(): void {
     const watch = this.#options.hear({
       onChange: (service) => this.changed(service),
@@ -159,7 +184,7 @@ export class AnnouncedConditions {
     supervise('hearing the speakers', watch.ready.then(begin))
   }
 
-  /** Ends the term; no conditions are written any more. */
+  /** Ends the leadership term and stops writing conditions. */
   stopLeading(): void {
     this.#watch?.stop()
     this.#watch = null
@@ -169,7 +194,10 @@ export class AnnouncedConditions {
     this.#timerAtMs = Number.POSITIVE_INFINITY
   }
 
-  /** Silence is measured from now on, and a condition from an earlier term counts only if it was written. */
+  /**
+   * Starts reconciling after the initial list. Grace periods start now, and conditions that an earlier term did not
+   * manage to write are discarded.
+   */
   #begin(): void {
     this.#judges = true
     this.#options.onSessions()
@@ -179,7 +207,7 @@ export class AnnouncedConditions {
     }
   }
 
-  /** Writes the condition of a Service if it is not right, when its turn comes. */
+  /** Writes the Announced condition of a Service if it is out of date, subject to the write rate limit. */
   async #judge(key: string): Promise<void> {
     const { clock, write } = this.#options
     const wasSilent = this.#silent.has(key)
@@ -194,7 +222,10 @@ export class AnnouncedConditions {
     write(key, condition)
   }
 
-  /** The condition that the Service should have; null if it has that one, or if nothing is known. */
+  /**
+   * Returns the Announced condition to write for the Service, or null if the current one is correct or no reason is
+   * known.
+   */
   async #newsOf(key: string): Promise<Condition | null> {
     const { clock, diagnose } = this.#options
     const [silent, said] = [this.#silent.get(key), this.#services.get(key)?.said]
@@ -205,7 +236,7 @@ export class AnnouncedConditions {
     return { status: 'False', reason: why.reason, message: why.message }
   }
 
-  /** One timer serves all Services; it fires up to STEP_MS late. */
+  /** Schedules the next check. One timer serves all Services, and fires up to MIN_CHECK_INTERVAL_MS late. */
   #wakeAt(exactMs: number): void {
     const { clock } = this.#options
     const nowMs = clock.monotonicMs()
@@ -225,7 +256,7 @@ export class AnnouncedConditions {
     for (const [key, silent] of this.#silent) {
       if ((isStale ? silent.fromMs : silent.askAtMs) <= nowMs) {
         const isStrict = this.#services.get(key)?.isStrict
-        // The interval of a namespace with few silent Services does not grow with those of another one.
+        // Many unannounced Services in one namespace must not lengthen the refresh interval of other namespaces.
         const lookups = Math.min(this.#silent.size, (namespaces.get(getTenant(key))?.length ?? 0) * namespaces.size)
         silent.askAtMs = nowMs + (isStrict ? SILENCE_MS : Math.max(REVIEW_MS, lookups * REVIEW_EACH_MS))
         this.#queue.add(key)

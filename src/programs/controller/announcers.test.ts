@@ -13,7 +13,7 @@ const status = (name: string, service: string, sections: object = {}, node = 'no
   ...sections,
 })
 
-/** Reads a list, which must produce no events. */
+/** Replaces the content of the store as a relist would, and asserts that no events are emitted. */
 function list(known: Knowledge, ...objects: readonly object[]): void {
   const told = [...known.replace(objects.flatMap((object) => known.trim(object) ?? []))]
   assert.equal(told.filter((event) => event !== null).length, 0)
@@ -28,7 +28,7 @@ function rig() {
   return { announcers, take: () => changes.splice(0) }
 }
 
-test('a Service is announced from the first object that says so to the last, of either kind', () => {
+test('AnnouncementIndex reports a Service as announced while it has any Layer 2 or BGP status object', () => {
   const { announcers, take } = rig()
   const [l2, bgp] = [announcers.statuses('layer2'), announcers.statuses('bgp')]
   list(l2, status('one', 'web'))
@@ -41,7 +41,7 @@ test('a Service is announced from the first object that says so to the last, of 
   assert.deepEqual(take(), ['default/web ends'])
 })
 
-test('a list that says the same changes nothing, and another object by that name counts for its own Service', () => {
+test('AnnouncementIndex ignores an identical relist and follows a status object that moves to another Service', () => {
   const { announcers, take } = rig()
   const l2 = announcers.statuses('layer2')
   for (let time = 0; time < 3; time++) list(l2, status('one', 'web'))
@@ -52,11 +52,11 @@ test('a list that says the same changes nothing, and another object by that name
 
 for (const [name, object] of [
   ['without peers', status('one', 'web', { status: { peers: [] } })],
-  ['that names no Service', { metadata: { name: 'one' } }],
+  ['without Service labels', { metadata: { name: 'one' } }],
   ['without a name', { metadata: { labels: status('one', 'web').metadata.labels } }],
-  ['that is none', null],
+  ['that is null', null],
 ] as const) {
-  test(`an object ${name} announces nothing`, () => {
+  test(`AnnouncementIndex ignores a status object ${name}`, () => {
     const { announcers, take } = rig()
     const known = announcers.statuses('bgp')
     if (object) list(known, object)
@@ -65,7 +65,7 @@ for (const [name, object] of [
   })
 }
 
-test('what a lost node has written counts for nothing until it is back, whatever comes and goes meanwhile', () => {
+test('AnnouncementIndex ignores the status objects of an unreachable node until it returns, and tracks changes meanwhile', () => {
   const { announcers, take } = rig()
   const [l2, bgp] = [announcers.statuses('layer2'), announcers.statuses('bgp')]
   list(l2, status('one', 'web'), status('two', 'db'))
@@ -86,7 +86,7 @@ test('what a lost node has written counts for nothing until it is back, whatever
   )
 })
 
-test('a node that is lost while a list is read has said nothing afterwards', () => {
+test('AnnouncementIndex ignores all status objects of a node that becomes unreachable during a relist', () => {
   const { announcers } = rig()
   const l2 = announcers.statuses('layer2')
   list(l2, status('one', 'web'), status('two', 'db'))
@@ -105,7 +105,7 @@ const session = (node: string, peer: string, bgpStatus = 'Active') => ({
 })
 const peers = (...names: string[]) => ({ status: { peers: names } })
 
-test('a Service is announced by BGP while one of its BGPPeers has a session with one of its nodes', () => {
+test('AnnouncementIndex reports a BGP announcement while any listed BGPPeer has a session with an announcing node', () => {
   const { announcers, take } = rig()
   const [l2, bgp, sessions] = [announcers.statuses('layer2'), announcers.statuses('bgp'), announcers.sessions]
   list(sessions, session('node-1', 'tor', 'Established'))
@@ -113,7 +113,7 @@ test('a Service is announced by BGP while one of its BGPPeers has a session with
   list(l2, status('three', 'both'))
   take()
   for (const [all, changes] of [
-    [[session('node-1', 'tor')], []], // nothing is known of the other sessions, as of those of MetalLB's speakers
+    [[session('node-1', 'tor')], []], // The other sessions have no BGPSessionState, as with MetalLB's speakers.
     [[session('node-1', 'tor'), session('node-1', 'spine')], []],
     [[session('node-1', 'tor'), session('node-1', 'spine'), session('node-2', 'tor')], ['default/web ends']],
     [
@@ -128,7 +128,7 @@ test('a Service is announced by BGP while one of its BGPPeers has a session with
   }
 })
 
-test('the sessions that are down are named, without those of lost nodes; and whether a Service lacks only them', () => {
+test('AnnouncementIndex lists down sessions of reachable nodes and flags Services with only inactive status objects', () => {
   const { announcers } = rig()
   list(announcers.statuses('bgp'), status('one', 'web'), status('two', 'both'), status('three', 'web', {}, 'node-2'))
   list(announcers.statuses('layer2'), status('four', 'both'))
@@ -139,7 +139,7 @@ test('the sessions that are down are named, without those of lost nodes; and whe
   assert.equal(announcers.sessionsDown('default/web').all.length, 1)
 })
 
-test('of each BGPPeer, the sessions that nodes should have are counted, and those that are up', () => {
+test('AnnouncementIndex counts the established and configured sessions of each BGPPeer', () => {
   const { announcers } = rig()
   const counts = () =>
     Object.fromEntries([...announcers.sessionCounts()].map(([peer, { up, wanted }]) => [peer, `${up}/${wanted}`]))
@@ -153,7 +153,7 @@ test('of each BGPPeer, the sessions that nodes should have are counted, and thos
   assert.deepEqual(counts(), { tor: '1/1' })
 })
 
-test('an object that names other peers, or is not complete yet, counts by what it says', () => {
+test('AnnouncementIndex follows changes to the peers of a ServiceBGPStatus and ignores one without a status', () => {
   const { announcers, take } = rig()
   const [bgp, sessions] = [announcers.statuses('bgp'), announcers.sessions]
   list(sessions, session('node-1', 'tor'))
@@ -172,7 +172,7 @@ test('an object that names other peers, or is not complete yet, counts by what i
   assert.deepEqual(take(), [])
 })
 
-test('a session that flaps costs one look at each of its Services for each change', () => {
+test('AnnouncementIndex updates each affected Service once when a BGP session goes down', () => {
   const { announcers, take } = rig()
   const [bgp, sessions] = [announcers.statuses('bgp'), announcers.sessions]
   list(bgp, ...Array.from({ length: 1000 }, (_, index) => status(`s${index}`, `web-${index}`, {}, `node-${index % 2}`)))

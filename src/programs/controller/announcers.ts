@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Knows which Services are announced by at least one speaker. Speakers write a ServiceL2Status for each Service, and a
- * ServiceBGPStatus for each Service and node, which names the BGPPeers that should get its routes. Such an object counts
- * unless its node is lost, or none of these BGPPeers has a session with the node. That is decided for all objects of a
- * group at once (speaker-statuses.ts), so a session that goes down touches each Service once.
+ * Index of the Services that at least one speaker announces. Speakers write one ServiceL2Status per Service, and one
+ * ServiceBGPStatus per Service and node, which lists the BGPPeers that should receive its routes. A status object is
+ * active unless its node is unreachable or none of those BGPPeers has a session with the node. This is evaluated once
+ * per group of objects (service-status-index.ts), so a session that goes down updates each Service once.
  */
 import type { AnnouncedBy } from '../../advice/status-document.ts'
 import type { KubeApi } from '../../kube/api.ts'
@@ -20,30 +20,30 @@ import { type SessionCount, Sessions } from './sessions.ts'
 import { type Group, SpeakerStatuses, type Tally } from './speaker-statuses.ts'
 
 export type AnnouncerHooks = Readonly<{
-  /** The first speaker now announces the Service (`namespace/name`), or the last one no longer does. */
+  /** Called when the Service (`namespace/name`) gains its first announcing speaker or loses its last one. */
   onChange(service: string): void
-  /** `sessionCounts` may have changed. */
+  /** Called when the BGP session counts may have changed. */
   onSessions(): void
 }>
 
-/** The sessions that nodes should have and do not have. */
+/** The configured BGP sessions that are not established, and their effect on one Service. */
 export type SessionsDown = Readonly<{
   all: readonly SessionDown[]
-  /** The Service has status objects, and none of them counts. */
+  /** Whether the Service has speaker status objects and all of them are inactive. */
   isUnheard: boolean
 }>
 
-/** A running watch on the status objects, until `stop`. */
+/** A running watch on the speaker status objects. It ends when `stop` is called. */
 export type AnnouncementWatch = Pick<Announcers, 'has' | 'sessionsDown' | 'sessionCounts' | 'all' | 'lost'> &
   Readonly<{
-    /** Resolves when all existing status objects have been read. */
+    /** Resolves when the initial list of status objects has been read. */
     ready: Promise<unknown>
     stop(): void
   }>
 
 export type AnnouncementWatchOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock; log: Log }>
 
-/** Starts following the status objects of all speakers. */
+/** Starts watching the ServiceL2Status, ServiceBGPStatus and BGPSessionState objects of all speakers. */
 export function watchAnnouncements(
   { api, namespace, clock, log }: AnnouncementWatchOptions,
   hooks: AnnouncerHooks,
@@ -51,7 +51,8 @@ export function watchAnnouncements(
   const announcers = new Announcers(hooks)
   const slices = new Slices()
   const followed = [
-    { known: announcers.sessions, resource: BGP_SESSION_STATES, optional: true }, // MetalLB's CRDs do not have it
+    // MetalLB's CRDs do not include this kind.
+    { known: announcers.sessions, resource: BGP_SESSION_STATES, optional: true },
     { known: announcers.statuses('layer2'), resource: SERVICE_L2_STATUSES },
     { known: announcers.statuses('bgp'), resource: SERVICE_BGP_STATUSES },
   ]
@@ -82,8 +83,9 @@ export function watchAnnouncements(
   })
 }
 
+/** Tracks which Services are announced, based on the status objects and BGP session states that speakers write. */
 export class Announcers {
-  /** The store for the BGPSessionStates. */
+  /** The reflector store for BGPSessionState objects. */
   readonly sessions: Knowledge
   readonly #hooks: AnnouncerHooks
   readonly #tallies = new Map<string, Tally>()
@@ -97,12 +99,12 @@ export class Announcers {
     this.sessions = this.#sessions
   }
 
-  /** Whether a speaker announces the Service. */
+  /** Returns whether at least one speaker announces the Service (`namespace/name`). */
   has(service: string): boolean {
     return (this.#tallies.get(service)?.count ?? 0) > 0
   }
 
-  /** By Service: the nodes whose speakers say that they announce it. Computed anew, for people who ask. */
+  /** Returns the announcing nodes of each Service. The map is rebuilt on every call, so use it only for diagnostics. */
   all(): ReadonlyMap<string, readonly AnnouncedBy[]> {
     const all = new Map<string, AnnouncedBy[]>()
     for (const statuses of this.#statuses) {
@@ -115,24 +117,31 @@ export class Announcers {
     return all
   }
 
+  /**
+   * Returns the BGP sessions of reachable nodes that are down, and whether the Service has only inactive status
+   * objects.
+   */
   sessionsDown(service: string): SessionsDown {
     const all = [...this.#sessions.down()].filter(({ node }) => !this.#lost.has(node))
     return { all, isUnheard: this.#tallies.get(service)?.count === 0 }
   }
 
-  /** The numbers of sessions, by BGPPeer. */
+  /** Returns the number of established and configured sessions by BGPPeer name. */
   sessionCounts(): ReadonlyMap<string, SessionCount> {
     return this.#sessions.counts(this.#lost)
   }
 
-  /** Sets the nodes that are lost. What their speakers wrote does not count until they leave this set. */
+  /** Sets the unreachable nodes. The status objects of their speakers are inactive until they leave this set. */
   lost(nodes: ReadonlySet<string>): void {
     const changed = this.#lost.symmetricDifference(nodes)
     this.#lost = nodes
     for (const node of changed) this.#recount(node)
   }
 
-  /** Returns the store for the status objects of one protocol. It counts them and passes no events on. */
+  /**
+   * Creates the reflector store for the status objects of one protocol. The store updates this index and emits no
+   * events.
+   */
   statuses(protocol: 'layer2' | 'bgp'): Knowledge {
     const statuses = new SpeakerStatuses(protocol, {
       counts: (node, peers) => this.#counts(node, peers),
@@ -159,7 +168,7 @@ export class Announcers {
     if (counts) this.#add(tally, -1)
   }
 
-  /** Finds the groups of this node that begin or cease to count. */
+  /** Re-evaluates which status groups of the node are active, and updates the counts of their Services. */
   #recount(node: string): void {
     for (const group of this.#statuses.flatMap((statuses) => [...statuses.of(node)])) {
       const counts = this.#counts(node, group.peers)

@@ -13,26 +13,30 @@ const QUOTA = 'Error creating: pods "speaker-x" is forbidden: exceeded quota: sm
 
 const CASES: readonly (readonly [name: string, events: readonly unknown[], message: RegExp | null])[] = [
   ['nothing', [], null],
-  ['another DaemonSet', [event('metallb-frr-k8s', SECURITY)], null],
+  ['ignores an event of another DaemonSet', [event('metallb-frr-k8s', SECURITY)], null],
   [
-    'Pod Security',
+    'suggests the namespace label for a Pod Security violation',
     [event('speaker', SECURITY)],
     /run kubectl label namespace here pod-security\.kubernetes\.io\/enforce=privileged$/,
   ],
-  ['that of a chart', [event('metallb-speaker', SECURITY)], /^Pod Security forbids the speakers/],
-  ['anything else, in the words of Kubernetes', [event('speaker', QUOTA)], /exceeded quota: small$/],
-  ['the last event', [event('speaker', QUOTA), event('speaker', SECURITY)], /^Pod Security/],
+  [
+    'recognizes the DaemonSet name of the Helm chart',
+    [event('metallb-speaker', SECURITY)],
+    /^Pod Security forbids the speakers/,
+  ],
+  ['quotes the Kubernetes message for any other failure', [event('speaker', QUOTA)], /exceeded quota: small$/],
+  ['uses the latest event', [event('speaker', QUOTA), event('speaker', SECURITY)], /^Pod Security/],
   ['nonsense', [null, 7, { involvedObject: 'speaker' }], null],
 ]
 for (const [name, events, message] of CASES) {
-  test(`why no speaker can be created: ${name}`, () => {
+  test(`findSpeakerCreationFailure: ${name}`, () => {
     const found = obstacleIn(events, 'here')
     if (message === null) assert.equal(found, null)
     else assert.match(found?.message ?? '', message)
   })
 }
 
-test('a request that fails is not remembered', async () => {
+test('PodSecurityCheck does not cache a failed request', async () => {
   const answers = [() => Promise.reject(new Fault({ code: 'timeout' }, 'late')), () => Promise.resolve({ items: [{}] })]
   const api = { request: () => answers.shift()?.() ?? Promise.resolve({ items: [] }) }
   const barred = new BarredSpeakers({ api, namespace: 'metallb-system', clock: systemClock, log: createLog('none') })

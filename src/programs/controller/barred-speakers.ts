@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Notices that speakers are wanted and none may be created. On Talos and in hardened clusters, Pod Security forbids
- * their Pods in a namespace without labels. Only an event of the DaemonSet says so, where nobody looks.
+ * Detects that the speaker DaemonSet cannot create its Pods. On Talos and in hardened clusters, Pod Security admission
+ * rejects them unless the namespace is labelled. Kubernetes reports this only in an event on the DaemonSet, which is
+ * easy to miss.
  */
 import { type Remedy, sentenceFor } from '../../advice/finding.ts'
 import type { KubeApi } from '../../kube/api.ts'
@@ -14,9 +15,9 @@ import { listAt, textAt } from '../../lib/unchecked.ts'
 import type { Unannounced } from '../../plan/unannounced.ts'
 import { SPEAKER_SELECTORS } from '../daemon/speaker-pods.ts'
 
-/** All calls within this time share one answer: thousands of Services can be silent at once. */
+/** Time for which the result is cached, because thousands of Services can become unannounced at once. */
 const FRESH_MS = 10_000
-/** Time between two looks for speakers while there are none; without the Lease, nothing is asked for. */
+/** Interval between checks while no speaker Pod exists. A replica without the Lease sends no requests. */
 const LOOK_MS = 30_000
 const FOLLOWING_MS = 1000
 
@@ -31,6 +32,7 @@ type Obstacle = Unannounced & Readonly<{ remedy?: Remedy; daemonSet: string; uid
 
 type Reporting = Readonly<{ mayWrite(): boolean; writeEvent(event: EventWrite): Promise<void> }>
 
+/** Detects and reports that speaker Pods cannot be created, typically because Pod Security admission rejects them. */
 export class BarredSpeakers {
   readonly #options: BarredSpeakersOptions
   #known: Readonly<{ obstacle: Promise<Obstacle | null>; untilMs: number }> | null = null
@@ -39,18 +41,21 @@ export class BarredSpeakers {
     this.#options = options
   }
 
-  /** Why no speaker can be created; null if one exists, or if nobody has tried. Throws KubeFault. */
+  /** Returns why speaker Pods cannot be created, or null if one exists or no creation has failed. Throws KubeError. */
   obstacle(): Promise<Obstacle | null> {
     const nowMs = this.#options.clock.monotonicMs()
     if (!this.#known || nowMs >= this.#known.untilMs) {
       const known = { obstacle: this.#find(), untilMs: nowMs + FRESH_MS }
       this.#known = known
-      known.obstacle.catch(() => (known.untilMs = 0)) // the next call asks again
+      known.obstacle.catch(() => (known.untilMs = 0)) // Do not cache a failed request.
     }
     return this.#known.obstacle
   }
 
-  /** While we lead, logs the obstacle and writes an event about the DaemonSet. Ends when a speaker exists, or on abort. */
+  /**
+   * Logs the Pod creation failure and records an event on the DaemonSet while this replica is the leader. Resolves when
+   * a speaker Pod exists or `signal` aborts.
+   */
   async report({ mayWrite, writeEvent }: Reporting, signal: AbortSignal): Promise<void> {
     const { namespace, clock, log } = this.#options
     let [logged, told] = ['', '']
@@ -94,7 +99,10 @@ export class BarredSpeakers {
   }
 }
 
-/** The obstacle that the events `FailedCreate` of DaemonSets in this namespace tell of; null if none is a speaker's. */
+/**
+ * Returns the latest failure to create a speaker Pod from the `FailedCreate` events of the DaemonSets in `namespace`,
+ * or null if no event concerns a speaker.
+ */
 export function obstacleIn(events: readonly unknown[], namespace: string): Obstacle | null {
   const event = events.findLast((one) => textAt(one, 'involvedObject', 'name').endsWith('speaker'))
   if (event === undefined) return null

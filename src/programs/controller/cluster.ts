@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The controller in a cluster: the API server is source and sink, and the replica that holds the Lease decides. The
- * other replicas keep all objects in memory.
+ * Wires the controller to a Kubernetes cluster: informers, the status writer and leader election. The replica that
+ * holds the Lease reconciles; the other replicas keep their caches warm.
  */
 import type { KubeApi } from '../../kube/api.ts'
 import { ADDRESS_RESERVATIONS, CONFIGURATION_STATES, NAMESPACES, SECRETS, SERVICES } from '../../kube/resource.ts'
@@ -32,25 +32,28 @@ import { retireFrr } from './retire-frr.ts'
 import { SpeakerSurvey } from './speaker-survey.ts'
 
 const LEASE = 'metallb-controller'
-/** At shutdown, time limit for decisions that are not written yet. The next leader makes the remaining ones again. */
+/** Time allowed at shutdown for flushing pending writes. The next leader reconciles whatever remains. */
 const MOMENT_MS = 300
 
-/** What differs between a controller in a cluster and one on a directory of manifests. */
+/** The controller's dependencies that differ between running in a cluster and running on a manifest directory. */
 export type ControllerEnvironment = Pick<
   ControllerOptions,
   'namespace' | 'source' | 'sink' | 'keeper' | 'approver' | 'installation' | 'announcements' | 'findWriter'
 > &
   Readonly<{
-    /** Null for a directory. */
+    /** The Kubernetes API client; null with a manifest directory. */
     api: KubeApi | null
-    /** Identity of the leader, if known; null where there is no election. */
+    /** Returns the identity of the current leader, or null if it is unknown or there is no leader election. */
     leader(): string | null
     cluster: ClusterReader
-    /** Makes the controller one of several replicas, of which one leads. The API client stays open after its stop. */
+    /** Runs the controller under leader election. The API client stays open after the returned replica stops. */
     join?: (controller: Controller) => Startable
   }>
 
-/** Sends nothing before the replica is started. Throws Fault if the credentials cannot be read. */
+/**
+ * Creates the controller's dependencies for running in a cluster. No request is sent until the replica is started.
+ * Throws OperationalError if the credentials cannot be read.
+ */
 export async function openCluster(flags: ControllerFlags, log: Log): Promise<ControllerEnvironment> {
   const { api, namespace } = await openApi('controller', flags)
   const place = { api, namespace, clock, log }
@@ -60,7 +63,7 @@ export async function openCluster(flags: ControllerFlags, log: Log): Promise<Con
   const mayWrite = () => replica.mayWrite()
   const keeper = new Keeper({ ...place, mayWrite })
   const approver = new AddressApprover({ ...place, mayWrite })
-  // The copier wraps LastingSource: while the definition of BGPPeers is missing, speakers still need the passwords.
+  // The copier wraps the deletion guard, because speakers still need the passwords while the BGPPeer CRD is missing.
   const passwords = new PasswordCopier(replica.source, { ...place, mayWrite })
   const speakers = new SpeakerSurvey(place)
   const barred = new BarredSpeakers(place)
@@ -101,12 +104,12 @@ type Led = OpenApi &
   Readonly<{
     replica: Replica
     passwords: PasswordCopier
-    /** DaemonSet of MetalLB's FRR; '': there is none. */
+    /** Name of MetalLB's FRR DaemonSet to remove, or '' if there is none. */
     retiring: string
     log: Log
   }>
 
-/** Lets the controller decide while this replica holds the Lease. */
+/** Returns the leader election callbacks that let the controller reconcile while this replica holds the Lease. */
 function dutiesOf(controller: Controller, { replica, passwords, retiring, ...place }: Led): Duties {
   let term = new AbortController()
   const lead = async () => {
@@ -129,16 +132,20 @@ function dutiesOf(controller: Controller, { replica, passwords, retiring, ...pla
   }
 }
 
-/** The objects that the model reads, those whose status the controller writes, and what speakers know of networks. */
+/**
+ * Returns the resources that the controller watches: the inputs of its configuration, the objects whose status it
+ * writes, and the speakers' network reports.
+ */
 function wantedIn(namespace: string): readonly WatchedResource[] {
   return [
     { resource: SERVICES },
     { resource: NAMESPACES },
-    // Helm stores each release in a Secret of 100 kB, and keeps ten of them.
+    // Helm stores each release in a Secret of about 100 kB and keeps ten of them.
     { resource: SECRETS, namespace, fieldSelector: 'type!=helm.sh/release.v1' },
     ...configurationIn(namespace),
     { resource: CONFIGURATION_STATES, namespace, optional: true },
-    // A controller that may not read the reservations would hand out reserved addresses.
+    // Only a missing CRD is tolerated: without permission to read reservations, the controller would allocate reserved
+    // addresses.
     { resource: ADDRESS_RESERVATIONS, namespace, optional: 'ifUndefined' },
   ]
 }

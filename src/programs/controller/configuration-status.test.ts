@@ -38,21 +38,29 @@ async function written(...lists: Problem[][]) {
 
 const SUMMARIES: [name: string, problems: Problem[], summary: string][] = [
   ['nothing', [], ''],
-  ['warnings hold nothing back', [problem({ severity: 'warning' })], ''],
-  ['object and field', [problem({})], 'IPAddressPool a spec.addresses: wrong'],
-  ['no field', [problem({ field: '' })], 'IPAddressPool a: wrong'],
-  ['no object: file and line', [problem({ object: NOBODY, field: '', file: 'a.yaml', line: 7 })], 'a.yaml:7: wrong'],
-  ['a file as a whole', [problem({ object: NOBODY, field: '', file: 'a.yaml' })], 'a.yaml: wrong'],
+  ['is empty for warnings', [problem({ severity: 'warning' })], ''],
+  ['names the object and field', [problem({})], 'IPAddressPool a spec.addresses: wrong'],
+  ['names only the object if there is no field', [problem({ field: '' })], 'IPAddressPool a: wrong'],
+  [
+    'names the file and line if there is no object',
+    [problem({ object: NOBODY, field: '', file: 'a.yaml', line: 7 })],
+    'a.yaml:7: wrong',
+  ],
+  [
+    'names only the file if there is no line',
+    [problem({ object: NOBODY, field: '', file: 'a.yaml' })],
+    'a.yaml: wrong',
+  ],
 ]
 for (const [name, problems, summary] of SUMMARIES) {
-  test(`ConfigurationState: ${name}`, async () => {
+  test(`ConfigurationState errorSummary: ${name}`, async () => {
     const [status] = await written(problems)
     assert.equal(status?.['errorSummary'], summary)
     assert.equal(status['result'], summary === '' ? 'Valid' : 'Invalid')
   })
 }
 
-test('ConfigurationState: the first twenty messages, and how many more there are', async () => {
+test('ConfigurationState lists the first 20 errors and the number of remaining ones', async () => {
   const many = Array.from({ length: 25 }, (_, index) => problem({ message: `wrong ${index}` }))
   const [status] = await written(many)
   const lines = String(status?.['errorSummary']).split('\n')
@@ -60,7 +68,7 @@ test('ConfigurationState: the first twenty messages, and how many more there are
   assert.match(lines.at(-1) ?? '', /5 more/)
 })
 
-test('ConfigurationState: written for news only, and its time moves with the transition only', async () => {
+test('ConfigurationState is written only on change, and lastTransitionTime changes only with the condition status', async () => {
   const statuses = await written([problem({})], [problem({})], [problem({ message: 'other' })], [])
   const said = statuses.map((status) => {
     const text = JSON.stringify(status['conditions'])

@@ -5,8 +5,8 @@ import { summaryOf } from '../daemon/problem-log.ts'
 import type { PacedStatusesOptions } from './paced-statuses.ts'
 
 /**
- * Makes the ConfigurationState `controller` say these problems, of which there are no others (metallb-crds:
- * ConfigurationState). An unchanged status is not written again.
+ * Writes the complete list of configuration problems to the status of the ConfigurationState `controller`
+ * (metallb-crds: ConfigurationState). Skips the write if the status is unchanged.
  */
 export function reportConfiguration(
   problems: readonly Problem[],

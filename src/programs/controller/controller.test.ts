@@ -63,7 +63,7 @@ async function startOn(api: MemoryObjects, log: string[] = []): Promise<Controll
   return controller
 }
 
-test('a Service gets the first address of the pool, with annotation, condition and event in order', async () => {
+test('Controller assigns the first pool address to a Service and writes the annotation, condition and event', async () => {
   const { api, ipsOf, controller } = await rig(pool('a', '192.0.2.10-192.0.2.11'), service('web'))
   assert.deepEqual(ipsOf('web'), ['192.0.2.10'])
   const object = api.objects.get('Service/default/web')
@@ -76,7 +76,9 @@ test('a Service gets the first address of the pool, with annotation, condition a
   await controller.stop()
 })
 
-test('a new Service is booked once: the echo of what is written of it is not looked at', async ({ mock }) => {
+test('Controller allocates once for a new Service and ignores the watch event of its status write', async ({
+  mock,
+}) => {
   const { api, ipsOf, controller } = await rig(pool('a', '192.0.2.0/24'), service('web'))
   const { mock: claims } = mock.method(Ledger.prototype, 'claim')
   api.apply(service('late'))
@@ -90,7 +92,7 @@ const refusedOf = (api: MemoryObjects, name: string) => {
   return object && holdingOf(object).condition
 }
 
-test('without any valid configuration, who waits is told once what is in the way; who holds an address is left alone', async () => {
+test('Controller without a valid config reports the error once to pending Services and leaves assigned ones unchanged', async () => {
   const held = { ...service('held'), status: { loadBalancer: { ingress: [{ ip: '192.0.2.77' }] } } }
   const others = [
     service('inner', {}, { type: 'ClusterIP' }),
@@ -120,7 +122,7 @@ test('without any valid configuration, who waits is told once what is in the way
   await controller.stop()
 })
 
-test('a full pool is said once; freed room wakes the one that waits', async () => {
+test('Controller reports a full pool once and assigns a released address to the pending Service', async () => {
   const { api, ipsOf, controller } = await rig(pool('a', '192.0.2.10/32'), service('first'), service('second'))
   assert.deepEqual(ipsOf('second'), [])
   const refused = api.objects.get('Service/default/second')
@@ -138,7 +140,7 @@ test('a full pool is said once; freed room wakes the one that waits', async () =
   await controller.stop()
 })
 
-test('of those that wait, the older one gets the room, however the news came', async () => {
+test('Controller gives a released address to the oldest pending Service regardless of event order', async () => {
   const { api, ipsOf, controller } = await rig(pool('a', '192.0.2.10/32'), service('first'))
   api.apply(created(service('a-young'), '2026-01-02T00:00:00Z'))
   await controller.settled()
@@ -151,7 +153,7 @@ test('of those that wait, the older one gets the room, however the news came', a
   await controller.stop()
 })
 
-test('Services that are not what they were do not stand before one that still waits', async () => {
+test('Controller does not let recreated Services overtake an older pending Service', async () => {
   const sharing = { 'metallb.io/allow-shared-ip': 'k' }
   const waiting = ['b', 'c', 'd'].map((name) => created(service(name, sharing), '2026-01-01T00:00:00Z'))
   const { api, ipsOf, controller } = await rig(pool('a', '192.0.2.10/32'), service('a'), ...waiting)
@@ -163,7 +165,7 @@ test('Services that are not what they were do not stand before one that still wa
   await controller.stop()
 })
 
-test('an address that a changed Service begins to share goes to the one that waits before one that is new', async () => {
+test('Controller gives a newly shareable address to a pending Service before a new Service', async () => {
   const wants = { 'metallb.io/loadBalancerIPs': '192.0.2.10' }
   const shares = { 'metallb.io/allow-shared-ip': 'k' }
   const waiting = service('c', { ...wants, ...shares })
@@ -175,7 +177,7 @@ test('an address that a changed Service begins to share goes to the one that wai
   await controller.stop()
 })
 
-test('an address that a changed Service gives up goes to the one that waits, not to a younger newcomer', async () => {
+test('Controller gives an address released by an updated Service to a pending Service before a new Service', async () => {
   const { api, ipsOf, controller } = await rig(pool('a', '192.0.2.10/32'), service('first'), service('second'))
   assert.deepEqual(ipsOf('second'), [])
   api.apply(service('third'), service('first', { 'metallb.io/loadBalancerIPs': '192.0.2.99' }))
@@ -184,7 +186,7 @@ test('an address that a changed Service gives up goes to the one that waits, not
   await controller.stop()
 })
 
-test('a Service that begins to share is looked at before the one that wants to share with it', async () => {
+test('Controller reconciles a Service that gains a sharing key before the Service that wants to share its address', async () => {
   const { api, ipsOf, controller } = await rig(pool('a', '192.0.2.10-192.0.2.20'), service('web'))
   const sharing = { 'metallb.io/allow-shared-ip': 'web' }
   api.apply(service('metrics', sharing, { ports: [{ port: 9113 }] }), service('web', sharing))
@@ -193,7 +195,7 @@ test('a Service that begins to share is looked at before the one that wants to s
   await controller.stop()
 })
 
-test('a second address that cannot be had is told once', async () => {
+test('Controller records AdditionalAssignFailed only once for a PreferDualStack Service', async () => {
   const dual = { ipFamilyPolicy: 'PreferDualStack', ipFamilies: ['IPv4', 'IPv6'], clusterIPs: ['10.0.0.1', 'fd00::1'] }
   const { api, controller } = await rig(pool('a', '192.0.2.10-192.0.2.20'), service('web', {}, dual))
   for (const port of [81, 82, 83]) {
@@ -205,7 +207,7 @@ test('a second address that cannot be had is told once', async () => {
   await controller.stop()
 })
 
-test('a Service changed while its address is being written keeps it', async () => {
+test('Controller keeps the address of a Service that is updated while its status write is in flight', async () => {
   const { api, ipsOf, controller } = await rig(pool('a', '192.0.2.10-192.0.2.20'), service('low'))
   const gate = Promise.withResolvers<void>()
   api.gate = gate.promise
@@ -221,7 +223,7 @@ test('a Service changed while its address is being written keeps it', async () =
   await controller.stop()
 })
 
-test('an invalid configuration is held back: what there is keeps working on the last valid one', async () => {
+test('Controller keeps allocating from the last valid configuration while the current one is invalid', async () => {
   const { api, ipsOf, controller } = await rig(pool('a', '192.0.2.10-192.0.2.20'), service('web'))
   api.apply(pool('b', '192.0.2.15-192.0.2.25'))
   api.apply(service('later'), service('asks', { 'metallb.io/address-pool': 'b' }))
@@ -236,7 +238,7 @@ test('an invalid configuration is held back: what there is keeps working on the 
 })
 
 for (const selected of ['n2', 'nobody']) {
-  test(`an error in a BGPPeer for ${selected} leaves the controller's ConfigurationState Valid, and is still known`, async () => {
+  test(`Controller reports an error in a BGPPeer that selects node "${selected}" but keeps its ConfigurationState Valid`, async () => {
     const odd = peer('odd', { bfdProfile: 'none', nodeSelectors: [host(selected)] })
     const { api, controller } = await rig(node('n1'), node('n2'), pool('a', '192.0.2.0/24'), odd)
     const state = api.statusWrites.findLast(({ object }) => object.kind === 'ConfigurationState')
@@ -248,7 +250,7 @@ for (const selected of ['n2', 'nobody']) {
 
 const naming = (name: string, own: string, more = {}) => service(name, { 'metallb.io/address-pool': own, ...more })
 
-test('a pool is split by a tool that prunes later: Services keep their addresses, whichever of the two they name', async () => {
+test('Controller keeps addresses while a pool is split and both pools overlap, whichever pool a Service requests', async () => {
   const { api, ipsOf, controller } = await rig(pool('lan', '192.0.2.10-192.0.2.14'), naming('gw', 'lan'))
   const poolOf = (name: string) => api.objects.get(`Service/default/${name}`)?.metadata.annotations[ALLOCATED_FROM_POOL]
   api.apply(replacing(pool('gateway', '192.0.2.10-192.0.2.11'), 'lan'))
@@ -258,7 +260,7 @@ test('a pool is split by a tool that prunes later: Services keep their addresses
     controller.counters().map(({ name, availableIPv4 }) => `${name} ${availableIPv4}`),
     ['gateway 1', 'lan 3'],
   )
-  assert.match(warningOfDeleting('lan', controller), /: default\/gw$/, 'whoever deletes the old pool now is warned')
+  assert.match(warningOfDeleting('lan', controller), /: default\/gw$/, 'deleting the old pool now produces a warning')
   api.apply(naming('asks', 'lan', { 'metallb.io/loadBalancerIPs': '192.0.2.11' }))
   await controller.settled()
   api.apply(naming('more', 'gateway'))
@@ -269,11 +271,11 @@ test('a pool is split by a tool that prunes later: Services keep their addresses
   assert.deepEqual(['gw', 'asks', 'more'].map(ipsOf), [['192.0.2.10'], ['192.0.2.11'], ['192.0.2.12']])
   api.apply(pool('lan', '192.0.2.12-192.0.2.14'))
   await next.settled()
-  assert.deepEqual(ipsOf('asks'), [], 'without an overlap, a name means one pool again')
+  assert.deepEqual(ipsOf('asks'), [], 'without an overlap, the annotation refers to exactly one pool again')
   await next.stop()
 })
 
-test('without a single valid configuration nothing is given and nothing is taken', async () => {
+test('Controller neither assigns nor releases addresses before it has had a valid configuration', async () => {
   const held = { ...service('web'), status: { loadBalancer: { ingress: [{ ip: '198.51.100.7' }] } } }
   const { api, ipsOf, controller } = await rig(pool('a', 'nonsense'), held)
   assert.deepEqual(ipsOf('web'), ['198.51.100.7'])
@@ -284,7 +286,7 @@ test('without a single valid configuration nothing is given and nothing is taken
   await controller.stop()
 })
 
-test('a restart writes nothing about Services that are in order, and takes over what MetalLB left', async () => {
+test('Controller writes nothing after a restart for up-to-date Services, including those assigned by MetalLB', async () => {
   const { api, controller } = await rig(pool('a', '192.0.2.10-192.0.2.20'), service('one'), service('two'))
   await controller.stop()
   api.apply({
@@ -302,7 +304,7 @@ test('a restart writes nothing about Services that are in order, and takes over 
   await again.stop()
 })
 
-test('a Service of another class is not written, and its address is given to nobody else until it goes', async () => {
+test('Controller never writes a Service of another class and does not allocate its address until it is deleted', async () => {
   const other = {
     ...service('other', {}, { loadBalancerClass: 'example.com/lb' }),
     status: { loadBalancer: { ingress: [{ ip: '192.0.2.10' }] } },
@@ -319,7 +321,7 @@ test('a Service of another class is not written, and its address is given to nob
   await controller.stop()
 })
 
-test('a Service that stops being a load balancer gives its address back', async () => {
+test('Controller releases the address of a Service whose type is no longer LoadBalancer', async () => {
   const { api, ipsOf, controller } = await rig(pool('a', '192.0.2.10/32'), service('web'), service('next'))
   api.apply(service('web', {}, { type: 'ClusterIP' }))
   await controller.settled()
@@ -330,7 +332,7 @@ test('a Service that stops being a load balancer gives its address back', async 
   await controller.stop()
 })
 
-test('pool counters follow, exactly, also beyond what a double holds', async () => {
+test('Controller writes exact pool counters, including values beyond double precision', async () => {
   const { api, controller } = await rig(
     pool('a', '192.0.2.10-192.0.2.20'),
     pool('six', '2001:db8::/64'),
@@ -345,7 +347,7 @@ test('pool counters follow, exactly, also beyond what a double holds', async () 
   await controller.stop()
 })
 
-test('random histories with failing writes: no address twice, none outside its pool, none lost', async () => {
+test('Controller never assigns an address twice or leaves one unused when writes fail (randomized)', async () => {
   for (let seed = 1; seed <= 20; seed++) {
     const { api, controller } = await rig(pool('a', '192.0.2.10-192.0.2.17'))
     let state = seed
@@ -363,17 +365,17 @@ test('random histories with failing writes: no address twice, none outside its p
     await controller.settled()
     const held = [...api.objects.values()].filter(({ kind }) => kind === 'Service').map((object) => holdingOf(object))
     const ips = held.flatMap((holding) => holding.ips)
-    assert.equal(new Set(ips).size, ips.length, `seed ${seed}: an address was given twice: ${ips.join()}`)
+    assert.equal(new Set(ips).size, ips.length, `seed ${seed}: an address was assigned twice: ${ips.join()}`)
     const refused = held.filter((holding) => holding.ips.length === 0)
     assert.ok(
       ips.length === 8 || refused.every(({ condition }) => condition?.reason !== 'poolExhausted'),
-      `seed ${seed}: room was left`,
+      `seed ${seed}: a Service is pending although the pool has free addresses`,
     )
     await controller.stop()
   }
 })
 
-test('Services are converged anew for a change of pools only, not for what else changes in the configuration', async () => {
+test('Controller reconciles all Services again only when the pools change, not on other configuration changes', async () => {
   const api = new MemoryObjects()
   api.apply(pool('a', '192.0.2.10-192.0.2.20'), service('web'))
   const log: string[] = []
@@ -397,31 +399,31 @@ const holding = (object: KubeObject, ip: string): KubeObject => ({
   status: { loadBalancer: { ingress: [{ ip }] } },
 })
 
-/** A Service `broken` that cannot be read at the start, and the addresses that the others get then. */
+/** Cases in which the Service `broken` is unparsable at startup, with the addresses expected for the other Services. */
 const UNREADABLE: [name: string, broken: KubeObject, others: KubeObject[], expected: Record<string, string[]>][] = [
   ['keeps its address', holding(service('broken', {}, BROKEN), '192.0.2.10'), [], { web: ['192.0.2.11'] }],
-  ['without an address gets none', service('broken', {}, BROKEN), [], { web: ['192.0.2.10'] }],
+  ['gets no address if it has none', service('broken', {}, BROKEN), [], { web: ['192.0.2.10'] }],
   [
-    'keeps one that is shared, beside the others',
+    'keeps an address that it shares with other Services',
     holding(service('broken', { 'metallb.io/allow-shared-ip': 'k' }, BROKEN), '192.0.2.10'),
     [holding(service('sharer', { 'metallb.io/allow-shared-ip': 'k' }), '192.0.2.10')],
     { sharer: ['192.0.2.10'], web: ['192.0.2.11'] },
   ],
   [
-    'of another class keeps its address from others, too',
+    'of another class still blocks its address',
     holding(service('broken', {}, { ...BROKEN, loadBalancerClass: 'example.com/lb' }), '192.0.2.10'),
     [],
     { web: ['192.0.2.11'] },
   ],
   [
-    'with an address of no pool keeps it, and is given no other',
+    'keeps an address outside all pools and gets no other',
     holding(service('broken', {}, BROKEN), '198.51.100.1'),
     [],
     { web: ['192.0.2.10'] },
   ],
 ]
 for (const [name, broken, others, expected] of UNREADABLE) {
-  test(`a Service that cannot be read: ${name}`, async () => {
+  test(`Controller: an unparsable Service ${name}`, async () => {
     const before = holdingOf(broken).ips
     const { api, ipsOf, controller } = await rig(pool('a', '192.0.2.10-192.0.2.11'), broken, ...others, service('web'))
     assert.deepEqual(ipsOf('broken'), before)
@@ -438,7 +440,7 @@ for (const [name, broken, others, expected] of UNREADABLE) {
   })
 }
 
-test('whoever deletes the new pool while the old one is there is only warned of Services that lose their address', async () => {
+test('deleting a replacement pool while the old pool exists warns only about Services that would lose their address', async () => {
   const pools = [pool('old', '192.0.2.10-192.0.2.11'), replacing(pool('new', '192.0.2.10-192.0.2.12'), 'old')]
   const { api, ipsOf, controller } = await rig(...pools, service('a'), naming('b', 'new'), service('c'))
   assert.match(warningOfDeleting('new', controller), /: default\/b and default\/c$/)
@@ -451,7 +453,7 @@ test('whoever deletes the new pool while the old one is there is only warned of 
 const whole = (name: string) => pool(name, '192.0.2.10-192.0.2.14')
 
 for (const [first, second] of ['ab', 'ba']) {
-  test(`a chain of replacements is pruned, ${first} first: the Service keeps its address`, async () => {
+  test(`Controller keeps a Service's address when a chain of replaced pools is deleted, pool ${first} first`, async () => {
     const { api, ipsOf, controller } = await rig(whole('a'), service('first'), naming('web', 'a'))
     const steps = [
       () => api.delete('Service', 'default', 'first'),
@@ -478,7 +480,7 @@ function warningOfDeleting(name: string, { view }: Readonly<{ view: Parameters<t
   return old ? lossesBy({ old, fresh: null }, runningIn(view)).join() : ''
 }
 
-test('Controller: an address is released before it is written in another namespace, whatever backlog its holder has', async () => {
+test('Controller writes the release of an address before its assignment in another namespace, despite a write backlog', async () => {
   const flood = Array.from({ length: 100 }, (_, at) => service(`flood-${at}`))
   const wanted = { 'metallb.io/loadBalancerIPs': '192.0.2.200' }
   const { api, controller } = await rig(pool('a', '192.0.2.0/24'), service('old', wanted))

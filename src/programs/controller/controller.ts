@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The main loop of the controller: it reads objects and gives addresses to Services.
+ * Main loop of the controller, which watches objects and allocates addresses to Services.
  *
- * Events are collected and processed once per turn of the event loop. Any number of controllers may run. All of them
- * keep the objects in memory; the leader decides and writes (term.ts).
+ * Watch events are batched and processed once per event loop iteration. Any number of replicas may run. All of them
+ * cache the objects, and only the leader reconciles and writes (service-reconciler.ts).
  */
 
 import { withCure } from '../../advice/cures.ts'
@@ -35,31 +35,38 @@ import { Statuses } from './statuses.ts'
 import { StoredPromises } from './stored-promises.ts'
 import { Term } from './term.ts'
 
-/** Read-only view of a running controller. */
+/** Read-only view of a running controller, for metrics, diagnostics and webhooks. */
 export type ControllerView = Readonly<{
   leads(): boolean
   counters(): readonly PoolCounters[]
-  /** The free addresses of a pool, in the order in which they are given; none while another controller leads. */
+  /** Returns the free addresses of a pool in allocation order. Returns none on a follower. */
   freeIn(pool: string, family: Family): Iterable<Ip>
-  /** Number of errors that objects have caused so far. */
+  /** Returns the number of errors that invalid objects have caused so far. */
   errors(): number
-  /** By Service: the nodes that announce it; null while that is not known, as on each controller that follows. */
+  /**
+   * Returns the announcing nodes of each Service, or null while they are unknown, which is always the case on a
+   * follower.
+   */
   announcers(): ReadonlyMap<string, readonly AnnouncedBy[]> | null
   configuration: Pick<
     Configuration,
     'model' | 'problems' | 'problemsOf' | 'updates' | 'held' | 'objects' | 'composedWith' | 'namespace'
   >
-  /** What the objects in the API say about pools, also while another controller leads. */
+  /** The pool statuses as stored in the API server. They are also available on a follower. */
   statuses: Pick<Statuses, 'get'>
   services: Pick<Services, 'values' | 'get' | 'foreign'>
   promises: Pick<StoredPromises, 'notes' | 'reservations' | 'bookIn'>
   allocations: Allocations
-  /** The addresses that something else than a Service has. */
+  /** Returns the addresses in use by something other than a Service, such as a node or a gateway. */
   taken(): TakenAddresses
-  /** The addresses for which a speaker asks its link in vain. */
+  /** Returns the addresses that do not respond to the speakers' ARP or NDP probes. */
   dark?(): ReadonlyMap<string, string>
 }>
 
+/**
+ * Allocates addresses to LoadBalancer Services. Every replica caches the watched objects; only the leader reconciles
+ * them.
+ */
 export class Controller {
   readonly #options: ControllerOptions
   readonly #configuration: Configuration
@@ -71,21 +78,24 @@ export class Controller {
   readonly #loop = new Loop(() => this.#turn())
   readonly #problemLog: ProblemLog
   readonly #announced: AnnouncedConditions | null
-  /** By Service: why no node announces it. */
+  /** The speakers' reasons for not announcing a Service, keyed by Service. */
   readonly #silences: SpeakerLists<NotAnnouncedEntry>
-  /** By address: that nobody answers on its link. */
+  /** The speakers' reports of addresses that do not respond to ARP or NDP probes, keyed by address. */
   readonly #dark: SpeakerLists<string>
   #sourceProblems: readonly Problem[] = []
   #inbox: ObjectEvent[] = []
-  /** Null while another controller leads. */
+  /** The Service reconciler of the current leadership term; null on a follower. */
   #term: Term | null = null
-  /** Exists as long as the term. */
+  /** Defers allocation from new pools until they are probed; null on a follower. */
   #probeWaiter: ProbeWaiter | null = null
-  /** Whether the next turn starts a term, after it has processed all events of the source. */
+  /** Whether the next sync starts a leadership term, after it has processed all pending events. */
   #isDue: boolean
-  /** Resolved when all objects have been read, and the last valid versions of those with an error. */
+  /**
+   * Resolves when all objects have been listed and, if any is invalid, the last known good configuration has been
+   * loaded.
+   */
   readonly #complete = Promise.withResolvers<void>()
-  /** Counts calls of `lead` and `follow`; a newer call cancels an older one that is still waiting. */
+  /** Incremented on every role change, so that a newer change cancels a `startLeading` call that is still waiting. */
   #calls = 0
 
   constructor(options: ControllerOptions) {
@@ -112,7 +122,10 @@ export class Controller {
     })
   }
 
-  /** Resolves when all objects have been read and, unless on standby, all Services are decided on and written. */
+  /**
+   * Starts the controller. Resolves when all objects have been listed and, unless on standby, all Services are
+   * reconciled and written.
+   */
   async start(): Promise<void> {
     await this.#options.source.start({
       onEvents: (events) => {
@@ -131,8 +144,8 @@ export class Controller {
   }
 
   /**
-   * Makes this controller the leader. First it refreshes the source, because the previous leader's last writes may not
-   * have arrived by watch yet. Resolves when the term begins, or when a later call cancels this one.
+   * Makes this controller the leader. It refreshes the caches first, because the watch may not have delivered the
+   * previous leader's last writes yet. Resolves when the term begins or a later role change cancels it.
    */
   async lead(): Promise<void> {
     if (this.#term) return
@@ -144,7 +157,7 @@ export class Controller {
     await this.#loop.idle()
   }
 
-  /** Makes this controller a follower: it sends nothing more, and forgets what it has not written. */
+  /** Makes this controller a follower. It stops writing and discards all pending writes. */
   follow(): void {
     this.#calls++
     this.#isDue = false
@@ -164,12 +177,12 @@ export class Controller {
     return this.#term !== null
   }
 
-  /** Counters of the pools, by name; empty while another controller leads. */
+  /** Returns the address counters of each pool. Returns an empty list on a follower. */
   counters(): readonly PoolCounters[] {
     return this.#term?.counters() ?? []
   }
 
-  /** Live view for metrics and documents. */
+  /** Live read-only view for metrics and the admin API. */
   get view(): ControllerView {
     return {
       leads: () => this.leads,
@@ -187,7 +200,7 @@ export class Controller {
     }
   }
 
-  /** Resolves when nothing is left to decide or to write. */
+  /** Resolves when no reconcile or write is pending. */
   async settled(): Promise<void> {
     for (;;) {
       await this.#loop.idle()
@@ -196,9 +209,9 @@ export class Controller {
     }
   }
 
-  /** Takes no more events, finishes the writes in progress, and stops. */
+  /** Stops watching, waits for the pending writes, and shuts the controller down. */
   async stop(): Promise<void> {
-    this.#calls++ // a term that is about to begin does not
+    this.#calls++ // Cancel a leadership term that is about to begin.
     await this.#options.source.stop()
     await this.#loop.idle()
     this.#loop.close()
@@ -319,7 +332,10 @@ export class Controller {
   }
 }
 
-/** Returns none if all nodes seem lost: then the fault is on the side of Kubernetes. */
+/**
+ * Returns the names of the unreachable nodes. Returns none if all nodes appear unreachable, which indicates a control
+ * plane problem.
+ */
 function lostNodes({ nodes }: Model): ReadonlySet<string> {
   const lost = [...nodes.values()].filter(({ isLost }) => isLost)
   return new Set(lost.length === nodes.size ? [] : lost.map(({ name }) => name))

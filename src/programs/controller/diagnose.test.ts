@@ -14,7 +14,10 @@ const BGP = { nodes, bgp: [bgpAd(BOTH)], peers: [peer('tor', BOTH)] }
 const LOCAL = { externalTrafficPolicy: 'Local' } as const
 const STRICT = { annotations: { [FLEET_PERMITS]: 'x' } }
 
-/** `down`: nodes without a session. The only endpoint is on node a, whose speaker has `told` a reason. */
+/**
+ * Input of a test case. `down` lists the nodes without a BGP session. The only endpoint is on node a, whose speaker
+ * reports the reason `reported`.
+ */
 type Scene = Readonly<{
   sketch: Sketch
   told?: Unannounced['reason']
@@ -24,33 +27,58 @@ type Scene = Readonly<{
 }>
 
 const ROWS: [name: string, Scene, expected: RegExp, requests: number][] = [
-  ['no speaker has said anything yet', { sketch: L2 }, /^$/, 0],
-  ['a speaker says why', { sketch: L2, told: 'noEndpoints' }, /^noEndpoints told$/, 0],
-  ['a speaker that is gone has left its reason', { sketch: L2, told: 'noEndpoints', running: ['b'] }, /^$/, 0],
-  ['nothing advertises it', { sketch: { nodes }, told: 'noPeer' }, /^noMatchingAdvertisement .*; create an L2Adv/, 0],
-  ['no speaker runs', { sketch: L2, running: [] }, /^speakerSilent no speaker runs on a and b, where default\/web/, 0],
+  ['returns null before any speaker has reported', { sketch: L2 }, /^$/, 0],
+  ['returns the reason that a speaker reports', { sketch: L2, told: 'noEndpoints' }, /^noEndpoints told$/, 0],
+  ['ignores the report of a speaker that no longer runs', { sketch: L2, told: 'noEndpoints', running: ['b'] }, /^$/, 0],
   [
-    'all sessions are down',
+    'reports a missing advertisement',
+    { sketch: { nodes }, told: 'noPeer' },
+    /^noMatchingAdvertisement .*; create an L2Adv/,
+    0,
+  ],
+  [
+    'reports that no speaker is running',
+    { sketch: L2, running: [] },
+    /^speakerSilent no speaker runs on a and b, where default\/web/,
+    0,
+  ],
+  [
+    'reports noSession when all BGP sessions are down',
     { sketch: BGP, down: BOTH },
     /^noSession .* a and b have no session .*; check the BGPPeer/,
     0,
   ],
-  ['one session is up', { sketch: BGP, down: ['a'] }, /^$/, 0],
-  ['the other node has no speaker', { sketch: BGP, down: ['a'], running: ['a'] }, /^noSession .* a has no/, 0],
-  ['Layer 2 needs no session', { sketch: { ...BGP, ...L2 }, down: BOTH }, /^$/, 0],
-  ['the node with the endpoint has no session', { sketch: BGP, down: ['a'], fields: LOCAL }, /^noSession /, 1],
-  ['another node has no session', { sketch: BGP, down: ['b'], fields: LOCAL }, /^$/, 1],
+  ['returns null while one BGP session is up', { sketch: BGP, down: ['a'] }, /^$/, 0],
   [
-    'a standby could serve',
+    'reports noSession when the only node with a speaker has no session',
+    { sketch: BGP, down: ['a'], running: ['a'] },
+    /^noSession .* a has no/,
+    0,
+  ],
+  ['ignores down BGP sessions if Layer 2 announces the Service', { sketch: { ...BGP, ...L2 }, down: BOTH }, /^$/, 0],
+  [
+    'reports noSession when the node with the local endpoint has no session',
+    { sketch: BGP, down: ['a'], fields: LOCAL },
+    /^noSession /,
+    1,
+  ],
+  ['ignores a down session on a node without a local endpoint', { sketch: BGP, down: ['b'], fields: LOCAL }, /^$/, 1],
+  [
+    'keeps clusterWithdrawn for a standby that has a BGP session',
     { sketch: BGP, told: 'clusterWithdrawn', down: ['a'], fields: STRICT },
     /^clusterWithdrawn/,
     0,
   ],
-  ['a standby could not', { sketch: BGP, told: 'clusterWithdrawn', down: BOTH, fields: STRICT }, /^noSession /, 0],
+  [
+    'reports noSession for a standby without BGP sessions',
+    { sketch: BGP, told: 'clusterWithdrawn', down: BOTH, fields: STRICT },
+    /^noSession /,
+    0,
+  ],
 ]
 
 for (const [name, { sketch, told, down = [], running = BOTH, fields }, expected, requests] of ROWS) {
-  test(`why nobody announces: ${name}`, async () => {
+  test(`findNotAnnouncedReason ${name}`, async () => {
     let asked = 0
     const endpoints = [{ addresses: ['10.9.0.1'], conditions: { ready: true }, nodeName: 'a' }]
     const why = await diagnose(service(fields), {
@@ -62,11 +90,11 @@ for (const [name, { sketch, told, down = [], running = BOTH, fields }, expected,
       world: world(sketch),
     })
     assert.match(why ? `${why.reason} ${why.message}` : '', expected)
-    assert.equal(asked, requests, 'searches for endpoints')
+    assert.equal(asked, requests, 'number of EndpointSlice requests')
   })
 }
 
-test('where an error holds advertisements back, the Service hears of the error, not that there is none', () => {
+test('attributeToConfigError reports the blocking configuration error instead of a missing advertisement', () => {
   const why = { reason: 'noMatchingAdvertisement', message: 'create one' } as const
   const object = { kind: 'BGPPeer', namespace: 'metallb-system', name: 'tor' }
   const field = 'spec.passwordSecret.name'

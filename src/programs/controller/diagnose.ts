@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Why no node announces a Service: what its speaker says, or what no speaker can say. Nothing follows from silence. */
+/**
+ * Determines why no node announces a Service, from the speakers' reports or from causes that no speaker can report. A
+ * missing report is never treated as a reason.
+ */
 
 import { withCure } from '../../advice/cures.ts'
 import type { KubeApi } from '../../kube/api.ts'
@@ -17,10 +20,16 @@ import type { BarredSpeakers } from './barred-speakers.ts'
 import type { RunningSpeakers, SpeakerSurvey } from './speaker-survey.ts'
 
 const SERVICE_LABEL = 'kubernetes.io/service-name'
-/** A Service may be without Pods for months. The Pods of all speakers are not listed more often for it. */
+/**
+ * Maximum age of the cached speaker Pod list when a speaker has reported a reason. A Service may lack Pods for months,
+ * and must not cause frequent lists.
+ */
 const LATELY_MS = 300_000
 
-/** `told`: the reason that one of the speakers gives for which `runs` holds. */
+/**
+ * What the speakers report about a Service. `getReportedReason` returns the reason given by a speaker whose node
+ * satisfies `isRunning`.
+ */
 export type SpeakerWords = Readonly<{
   told(runs: (node: string) => boolean): Unannounced | null
   sessions: SessionsDown
@@ -31,32 +40,39 @@ type ClusterReader = SpeakerWords &
     api: Pick<KubeApi, 'request'>
     speakers: Pick<SpeakerSurvey, 'running'>
     barred: Pick<BarredSpeakers, 'obstacle'>
-    /** Its speakers are all nodes that are not lost. */
+    /** Planner input in which every reachable node is assumed to run a speaker. */
     world: World
   }>
 
-/** Returns null if no reason is known: a status object may be on its way. Throws KubeFault. */
+/**
+ * Returns the reason why no node announces the Service, or null if none is known, because a status object may still be
+ * in flight. Throws KubeError.
+ */
 export async function diagnose(service: Service, around: ClusterReader): Promise<Unannounced | null> {
   const { speakers, barred, sessions, world } = around
-  // A speaker that is gone cannot take its words back. Speakers may also run outside of Pods.
+  // Ignore reports from speakers that no longer run and so cannot retract them. With no speaker Pods at all, speakers
+  // may run outside Kubernetes.
   const toldBy = (running: RunningSpeakers) => around.told((node) => running.size === 0 || running.has(node))
   const told = toldBy(await speakers.running(LATELY_MS)) ?? toldBy(await speakers.running())
   const unadvertised = whyUnadvertised(service, world)
-  // A strict Service that waits for its turn could only serve with a session.
+  // A single-active Service on standby can only take over with a BGP session, so check the sessions first.
   const isWaiting = needsPermit(service) && (told?.reason === 'clusterWithdrawn' || told?.reason === 'speakerSilent')
   if (told && !unadvertised && !(isWaiting && sessions.all.length > 0)) return told
   const obstacle = await barred.obstacle()
   if (obstacle) return { reason: obstacle.reason, message: obstacle.message }
   if (unadvertised) return withCure(unadvertised)
   const there = new Set([...(await speakers.running()).keys(), ...sessions.all.map(({ node }) => node)])
-  // If all nodes seem lost, the fault is on the side of Kubernetes.
+  // If all nodes appear unreachable, the problem is in the control plane.
   const live = { ...world, speakers: world.speakers.size === 0 ? there : world.speakers.intersection(there) }
   if (live.speakers.size === 0) return noSpeaker(service, [...world.model.nodes.keys()])
   const unheard = await lackOfSessions(service, { ...around, world: live })
   return unheard ? withCure(unheard) : told
 }
 
-/** Reads endpoints only if they matter, because the API server searches all of them for those of one Service. */
+/**
+ * Returns a reason if the Service is not announced because BGP sessions are down, or null. Fetches endpoints only when
+ * they matter, because the API server scans all EndpointSlices to find those of one Service.
+ */
 async function lackOfSessions(service: Service, { api, sessions, world }: ClusterReader): Promise<Unannounced | null> {
   if (sessions.all.length === 0) return null
   const down = { ...world, sessionsDown: sessions.all }
@@ -67,8 +83,8 @@ async function lackOfSessions(service: Service, { api, sessions, world }: Cluste
 }
 
 /**
- * If no advertisement or BGPPeer seems to be for the Service, an error may keep the new one from being in use. Then the
- * error is the reason that the user can mend.
+ * Replaces the message of a "no advertisement" or "no BGPPeer" reason with the configuration error, if an error may be
+ * keeping the missing object from taking effect. That error is what the user needs to fix.
  */
 export function unlessHeldBack(
   why: Unannounced | null,
@@ -82,7 +98,7 @@ export function unlessHeldBack(
   return { ...why, message }
 }
 
-/** The endpoints of one Service, by its EndpointSlices. Throws KubeFault. */
+/** Fetches the endpoints of a Service by listing its EndpointSlices. Throws KubeError. */
 export async function readEndpoints(
   api: Pick<KubeApi, 'request'>,
   service: Pick<Service, 'namespace' | 'name'>,
@@ -93,7 +109,9 @@ export async function readEndpoints(
   return listAt(answer, 'items').flatMap((slice) => endpointsOf(slice, service))
 }
 
-/** The request selected the slices by label, so only their endpoints are used. */
+/**
+ * Parses the endpoints of an EndpointSlice. Its metadata is ignored, because the request already selected it by label.
+ */
 function endpointsOf(slice: unknown, { name, namespace }: Pick<Service, 'namespace' | 'name'>): readonly Endpoint[] {
   const metadata = { name: '', namespace, labels: { [SERVICE_LABEL]: name }, annotations: {} }
   const endpoints = fieldAt(slice, 'endpoints')

@@ -53,7 +53,7 @@ async function rig(...objects: readonly KubeObject[]) {
   return { api, controller, read, metrics }
 }
 
-test('state: pools, Services with address or refusal, problems, who leads', async () => {
+test('admin endpoint "state" returns the pools, Service allocations and failures, problems and the leader', async () => {
   const { controller, read } = await rig(pool('a', ['192.0.2.10/32']), service('first'), service('second'))
   const { problems, services, ...state } = read('state')
   assert.deepEqual(problems, [])
@@ -87,10 +87,10 @@ test('state: pools, Services with address or refusal, problems, who leads', asyn
   await controller.stop()
 })
 
-test('plan: what is about to be written', async () => {
+test('admin endpoint "plan" lists the pending status writes', async () => {
   const { api, controller, read } = await rig(pool('a', ['192.0.2.10-192.0.2.11']), service('web', 'ClusterIP'))
   assert.deepEqual(read('plan'), { writes: [] })
-  assert.deepEqual(read('state')['services'], [], 'a Service that asks for nothing is none of ours')
+  assert.deepEqual(read('state')['services'], [], 'a ClusterIP Service is not listed')
   const gate = Promise.withResolvers<void>()
   api.gate = gate.promise
   api.apply(service('web'))
@@ -105,7 +105,7 @@ test('plan: what is about to be written', async () => {
   await controller.stop()
 })
 
-test('the other documents are there', async () => {
+test('controller serves the admin endpoints "peers", "members" and "history"', async () => {
   const { controller, read } = await rig(pool('a', ['192.0.2.10/32']))
   assert.deepEqual([read('peers'), read('members')], [{ planned: true, peers: [], routes: [] }, { members: [] }])
   const { keptIn, entries } = read('history')
@@ -116,7 +116,7 @@ test('the other documents are there', async () => {
 
 const name = (end: string) => `metallb_k8s_client_${end}`
 
-test('client metrics: updates, errors, and whether the configuration in use is the one there is', async () => {
+test('client metrics report updates, errors and a stale configuration', async () => {
   const { api, controller, metrics } = await rig(pool('a', ['192.0.2.10/32']))
   const read = () => Object.fromEntries((metrics.render().match(/^m.*/gm) ?? []).map((line) => line.split(' ')))
   assert.deepEqual(read(), {

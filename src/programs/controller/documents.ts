@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The documents of a running controller under /api/v1/: its state, the writes that are pending, and the answers for
- * people (questions/).
+ * Admin API of the controller under /api/v1/: its state, its pending writes, and the diagnostics for the CLI and UI
+ * (diagnostics/).
  */
 
 import { readLinkAnswers } from '../../advice/link-answers.ts'
@@ -21,7 +21,10 @@ import { doctorOf, type StatusSources, statusOf } from './questions/status.ts'
 export type ControllerDocumentSources = Omit<StatusSources, 'nowMs'> &
   Readonly<{ history: History; clock: Pick<Clock, 'wallMs'> }>
 
-/** Returns all documents that a speaker has, too. `peers` contains the planned routes, and `members` is empty. */
+/**
+ * Creates the controller's admin API handlers, which cover every endpoint that a speaker has. `peers` returns the
+ * planned routes, and `members` is always empty.
+ */
 export function controllerDocuments(sources: ControllerDocumentSources): Documents {
   const { view, history, leader, cluster, clock } = sources
   const { configuration } = view
@@ -50,7 +53,8 @@ export function controllerDocuments(sources: ControllerDocumentSources): Documen
     moves: async () => ({ at: new Date(clock.wallMs()).toISOString(), version: VERSION, moves: await cluster.moves() }),
     status: async () => {
       const status = await statusOf({ ...sources, nowMs: clock.wallMs() })
-      return { ...status, services: status.services.values() } // thousands, which are sent one by one
+      // There may be thousands of Services, so they are streamed one by one.
+      return { ...status, services: status.services.values() }
     },
     ...(cluster !== NO_CLUSTER && { doctor: () => doctorOf({ ...sources, nowMs: clock.wallMs() }) }),
   }
@@ -63,7 +67,7 @@ function* servicesOf({ services }: ControllerView): Generator<Fields> {
   }
 }
 
-/** Services whose status is about to change. */
+/** Yields the current and the desired status of each Service that has a pending write. */
 function* writesOf({ services }: ControllerView): Generator<Fields> {
   for (const { service, held, writing } of services.values()) {
     if (writing) yield { service: service.key, from: fieldsOf(held), to: fieldsOf(writing) }

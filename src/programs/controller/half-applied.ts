@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Services whose new pool may be about to come. A tool that splits or renames a pool applies one object after the other,
- * in an order of its own: it may narrow the old pool, or change the annotation of a Service, before it creates the new
- * pool. So these Services keep their addresses for a moment. A pool that is deleted takes its addresses with it at once.
+ * Grace period for Services whose new pool may be about to be created. A tool that splits or renames a pool applies the
+ * objects one at a time in arbitrary order: it may shrink the old pool or change a Service's annotation before it
+ * creates the new pool. Affected Services therefore keep their addresses for a short time. Deleting a pool still
+ * releases its addresses immediately.
  */
 import { ALLOCATED_FROM_POOL } from '../../ipam/converge.ts'
 import type { Ledger } from '../../ipam/ledger.ts'
@@ -16,20 +17,21 @@ const APPLYING_MS = 3000
 export type HalfAppliedOptions = Readonly<{
   ledger: Ledger
   clock: Clock
-  /** Lets this Service be decided on again. */
+  /** Schedules the Service (`namespace/name`) for another reconcile. */
   release(key: string): void
 }>
 
+/** Defers the release of a Service's addresses for a few seconds while a pool change may be only partly applied. */
 export class HalfApplied {
   readonly #options: HalfAppliedOptions
-  /** By the key of a Service; null: its time is over. */
+  /** Grace period timers keyed by Service; null once the grace period has expired. */
   readonly #timers = new Map<string, Timer | null>()
 
   constructor(options: HalfAppliedOptions) {
     this.#options = options
   }
 
-  /** Whether this Service keeps its addresses for now. */
+  /** Returns whether the Service keeps its addresses for now, and starts its grace period if necessary. */
   has(service: Service): boolean {
     const { ledger, clock, release } = this.#options
     const { key } = service
@@ -56,7 +58,10 @@ export class HalfApplied {
   }
 }
 
-/** Whether the pool of the Service no longer has its addresses, or the Service names a pool that does not exist. */
+/**
+ * Returns whether the Service's pool no longer contains its addresses, or the Service requests a pool that does not
+ * exist.
+ */
 function missesPool(service: Service, ledger: Ledger): boolean {
   const ips = service.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
   if (service.type !== 'LoadBalancer' || ips.length === 0) return false

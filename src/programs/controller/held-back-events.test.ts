@@ -17,21 +17,29 @@ const problem = (name: string, fields: Partial<Problem> = {}): Problem => ({
 
 const A = 'a spec.addresses: a overlaps (poolOverlap)'
 const B = 'b spec.addresses: b overlaps (poolOverlap)'
-/** What is reported every second, and the events in the end. */
+/** Each case lists the problems reported at one-second intervals and the events expected in the end. */
 const CASES: readonly (readonly [name: string, reports: readonly (readonly Problem[])[], events: readonly string[]])[] =
   [
     ['nothing', [[]], []],
-    ['an error that lasts is told once', [[problem('a')], [problem('a')], [problem('a')], [problem('a')]], [A]],
-    ['one that another object of the same command solves is not told', [[problem('a')], []], []],
-    ['each new one', [[problem('a')], [problem('a')], [problem('a')], [problem('a'), problem('b')]], [A, B]],
-    ['one that comes back', [[problem('a')], [problem('a')], [problem('a')], [], [problem('a')]], [A, A]],
-    ['warnings hold nothing back', [[problem('a', { severity: 'warning' })]], []],
-    ['an error of the whole object', [[problem('a', { field: '' })]], ['a a overlaps (poolOverlap)']],
-    ['an object that is not in the API server', [[problem('file')]], []],
+    ['records a persistent error once', [[problem('a')], [problem('a')], [problem('a')], [problem('a')]], [A]],
+    ['skips an error that another object of the same apply resolves', [[problem('a')], []], []],
+    ['records each new error', [[problem('a')], [problem('a')], [problem('a')], [problem('a'), problem('b')]], [A, B]],
+    [
+      'records an error again when it recurs',
+      [[problem('a')], [problem('a')], [problem('a')], [], [problem('a')]],
+      [A, A],
+    ],
+    ['ignores warnings', [[problem('a', { severity: 'warning' })]], []],
+    [
+      'omits the field for an error of the whole object',
+      [[problem('a', { field: '' })]],
+      ['a a overlaps (poolOverlap)'],
+    ],
+    ['skips an object that is not in the API server', [[problem('file')]], []],
   ]
 
 for (const [name, reports, expected] of CASES) {
-  test(`events about what is held back: ${name}`, async () => {
+  test(`ConfigErrorEventRecorder: ${name}`, async () => {
     const clock = new SimClock()
     const events: string[] = []
     const subject = new HeldBackEvents({

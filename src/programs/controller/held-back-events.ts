@@ -3,21 +3,26 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 import type { EventWrite } from '../../lib/object.ts'
 import type { ObjectRef, Problem } from '../../lib/problem.ts'
 
-/** Objects that are applied together arrive one after the other; until then, one may miss another. */
+/**
+ * Delay before configuration errors are recorded. Objects that are applied together arrive one at a time, so references
+ * may dangle briefly.
+ */
 const COMPLETE_MS = 2000
-/** Most events at once. The log has all problems, and ConfigurationState has the first ones. */
+/**
+ * Maximum number of events recorded at once. The log has all problems, and the ConfigurationState has the first ones.
+ */
 const MOST_EVENTS = 100
 
 export type HeldBackEventsOptions = Readonly<{
   clock: Clock
   event(event: EventWrite): void
-  /** Undefined for an object that is not in the API server; nobody describes it there. */
+  /** Returns the object's UID, or undefined if it is not stored in the API server, where an event would be useless. */
   uidOf(object: ObjectRef): string | undefined
 }>
 
 /**
- * Writes an Event about each object whose error holds back a part of the configuration. The webhooks usually refuse
- * such an object, but they let everything pass while no controller runs.
+ * Records a Warning event on each object whose error keeps part of the configuration stale. The webhooks normally deny
+ * such objects, but they fail open while no controller is running.
  */
 export class HeldBackEvents {
   readonly #options: HeldBackEventsOptions
@@ -29,7 +34,7 @@ export class HeldBackEvents {
     this.#options = options
   }
 
-  /** Takes the complete list of problems. An error that lasts is told once. */
+  /** Sets the complete list of configuration problems. A persistent error is recorded only once. */
   report(problems: readonly Problem[]): void {
     const errors = problems.filter(({ severity }) => severity === 'error')
     this.#events = new Map(errors.flatMap((problem) => this.#eventOf(problem)).map((event) => [keyOf(event), event]))
@@ -38,7 +43,7 @@ export class HeldBackEvents {
     this.#timer = this.#options.clock.after(COMPLETE_MS, () => this.#tell())
   }
 
-  /** Writes nothing more. */
+  /** Cancels all pending events. */
   close(): void {
     this.#timer?.cancel()
     this.#events = new Map()

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * One controller leads all the time while Services, pools and its own writes change at random. The result must be the
- * same as that of a new controller that knows nothing of the history.
+ * Randomized test with one long-running leader while Services, pools and write delays change. The final state must
+ * equal the state that a newly started controller computes.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -20,7 +20,7 @@ const NAMES = 20
 type Roll = (sides: number) => number
 type Choice = (roll: Roll) => Readonly<{ spec?: object; annotations?: Readonly<Record<string, string>> }>
 
-/** Requests that a user can make with a Service. */
+/** Generators for the kinds of request that a user can make in a Service. */
 const CHOICES: readonly Choice[] = [
   () => ({}),
   () => ({}),
@@ -41,7 +41,7 @@ const POOLS: readonly (readonly KubeObject[])[] = [
   [pool('a', ['192.0.2.13-192.0.2.16'], { autoAssign: false })],
   [pool('b', ['198.51.100.0/31'])],
   [pool('b', ['198.51.100.0/30'], { avoidBuggyIPs: true, serviceAllocation: { priority: 1 } })],
-  // An invalid configuration, which blocks the others.
+  // This pool makes the configuration invalid, which blocks changes to the other pools.
   [pool('z', ['192.0.2.12/32'])],
 ]
 
@@ -62,7 +62,7 @@ class History {
     return replica
   }
 
-  /** Makes one random change. */
+  /** Applies one random change to a Service or a pool. */
   step(): void {
     const roll = this.#roll
     const name = `s${roll(NAMES)}`
@@ -113,12 +113,16 @@ class History {
 }
 
 /**
- * These refusals name the users of an address, who may have changed since: that wakes no Service which would be refused
- * again, or a change would cost the more, the more Services wait.
+ * Failure reasons whose messages name the other users of an address and may be outdated. A change of those users does
+ * not requeue a Service that would fail again, because the cost of a change would then grow with the number of pending
+ * Services.
  */
 const ABOUT_OTHERS: ReadonlySet<string> = new Set([' addressInUse', ' portInUse'])
 
-/** In a full pool, it depends on the users of its addresses which of the two reasons is said. */
+/**
+ * Maps portInUse to poolExhausted, because in a full pool the reported reason depends on the current users of its
+ * addresses.
+ */
 function alike(holdings: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   return new Map([...holdings].map(([name, text]) => [name, text === ' portInUse' ? ' poolExhausted' : text]))
 }
@@ -142,7 +146,7 @@ function dice(seed: number): Roll {
   }
 }
 
-test(`${RUNS} histories: whatever happened while one led, the next one finds nothing to do`, async () => {
+test(`Controller converges so that a new leader has nothing to write (${RUNS} random histories)`, async () => {
   let held = 0
   for (let seed = SEED; seed < SEED + RUNS; seed++) {
     const history = new History(seed)
@@ -169,5 +173,5 @@ test(`${RUNS} histories: whatever happened while one led, the next one finds not
     assert.deepEqual(news, [], `seed ${seed}`)
     await next.controller.stop()
   }
-  assert.ok(held > RUNS, 'Services hold addresses')
+  assert.ok(held > RUNS, 'too few Services got an address')
 })

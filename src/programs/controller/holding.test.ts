@@ -13,24 +13,29 @@ const HEARD = { status: 'True', reason: 'Announced', message: '' } as const
 const HELD: Holding = { ips: ['192.0.2.1'], pool: 'a', condition: ASSIGNED, announced: null }
 
 const DIFFERENCES: [string, Holding, Holding, boolean][] = [
-  ['nothing and nothing', NONE, NONE, false],
-  ['an address is new', NONE, HELD, true],
-  ['nothing changed', HELD, HELD, false],
-  ['the order of addresses counts', { ...HELD, ips: ['a', 'b'] }, { ...HELD, ips: ['b', 'a'] }, true],
-  ['the pool was renamed', HELD, { ...HELD, pool: 'b' }, true],
-  ['taken over from MetalLB without a condition', { ...HELD, condition: null }, HELD, false],
-  ['a first refusal', NONE, { ...NONE, condition: FULL }, true],
-  ['the same refusal again', { ...NONE, condition: FULL }, { ...NONE, condition: FULL }, false],
-  ['another reason', { ...NONE, condition: FULL }, { ...NONE, condition: { ...FULL, reason: 'unknownPool' } }, true],
-  ['a refusal is over', { ...HELD, condition: FULL }, HELD, true],
-  ['nobody announces it', HELD, { ...HELD, announced: SILENT }, true],
-  ['still nobody announces it', { ...HELD, announced: SILENT }, { ...HELD, announced: SILENT }, false],
-  ['somebody announces it again', { ...HELD, announced: SILENT }, { ...HELD, announced: HEARD }, true],
-  ['a hostname beside the address', { ...HELD, isMixed: true }, HELD, true],
-  ['no longer a load balancer', { ...NONE, condition: FULL }, NONE, true],
+  ['is false for two empty statuses', NONE, NONE, false],
+  ['is true for a new address', NONE, HELD, true],
+  ['is false for an unchanged status', HELD, HELD, false],
+  ['is true if the address order changes', { ...HELD, ips: ['a', 'b'] }, { ...HELD, ips: ['b', 'a'] }, true],
+  ['is true if the pool was renamed', HELD, { ...HELD, pool: 'b' }, true],
+  ['is false for a status from MetalLB that only lacks the condition', { ...HELD, condition: null }, HELD, false],
+  ['is true for a first allocation failure', NONE, { ...NONE, condition: FULL }, true],
+  ['is false for a repeated allocation failure', { ...NONE, condition: FULL }, { ...NONE, condition: FULL }, false],
+  [
+    'is true if the failure reason changes',
+    { ...NONE, condition: FULL },
+    { ...NONE, condition: { ...FULL, reason: 'unknownPool' } },
+    true,
+  ],
+  ['is true if an allocation failure is resolved', { ...HELD, condition: FULL }, HELD, true],
+  ['is true if the Service becomes unannounced', HELD, { ...HELD, announced: SILENT }, true],
+  ['is false if the Service stays unannounced', { ...HELD, announced: SILENT }, { ...HELD, announced: SILENT }, false],
+  ['is true if the Service is announced again', { ...HELD, announced: SILENT }, { ...HELD, announced: HEARD }, true],
+  ['is true if the ingress also contains a hostname', { ...HELD, isMixed: true }, HELD, true],
+  ['is true if the Service is no longer a LoadBalancer', { ...NONE, condition: FULL }, NONE, true],
 ]
 for (const [name, held, desired, expected] of DIFFERENCES) {
-  test(`difference: ${name}`, () => assert.equal(differs(held, desired), expected))
+  test(`needsStatusUpdate ${name}`, () => assert.equal(differs(held, desired), expected))
 }
 
 const service = (status: unknown, annotations: Record<string, string> = {}): KubeObject => ({
@@ -41,16 +46,20 @@ const service = (status: unknown, annotations: Record<string, string> = {}): Kub
 })
 
 const HOLDINGS: [string, KubeObject, Holding][] = [
-  ['no status', service(undefined), NONE],
-  ['a status of the wrong type', service('broken'), NONE],
+  ['handles a missing status', service(undefined), NONE],
+  ['treats a status of the wrong type as empty', service('broken'), NONE],
   [
-    'hostname entries are no addresses',
+    'skips and flags a hostname entry next to an address',
     service({ loadBalancer: { ingress: [{ hostname: 'x' }, { ip: '192.0.2.1' }] } }),
     { ...NONE, ips: ['192.0.2.1'], isMixed: true },
   ],
-  ['hostname entries alone', service({ loadBalancer: { ingress: [{ hostname: 'x' }] } }), NONE],
   [
-    'our condition among others',
+    'finds no address if the ingress has only hostnames',
+    service({ loadBalancer: { ingress: [{ hostname: 'x' }] } }),
+    NONE,
+  ],
+  [
+    'finds the AddressAssigned condition among others',
     service(
       {
         conditions: [
@@ -64,10 +73,10 @@ const HOLDINGS: [string, KubeObject, Holding][] = [
   ],
 ]
 for (const [name, object, expected] of HOLDINGS) {
-  test(`holding: ${name}`, () => assert.deepEqual(holdingOf(object), expected))
+  test(`parseServiceStatus ${name}`, () => assert.deepEqual(holdingOf(object), expected))
 }
 
-test('a kept address with an invalid request stays assigned and says why', () => {
+test('buildDesiredStatus keeps AddressAssigned True, with the error as reason, for an invalid request that keeps its address', () => {
   const refusal = { code: 'invalidRequest', message: 'not an address' } as const
   const verdict = { lease: { pool: 'a', ips: ['192.0.2.1'] }, refusal, events: [], waitsFor: [], freed: [] }
   assert.deepEqual(desiredOf(verdict).condition, {
@@ -77,7 +86,7 @@ test('a kept address with an invalid request stays assigned and says why', () =>
   })
 })
 
-test('conditions of others stay; the time moves only with the status', () => {
+test('buildStatusWrite preserves other conditions and updates lastTransitionTime only when the status changes', () => {
   const other = { type: 'Other', status: 'True' }
   const object = service({ conditions: [other, { type: CONDITION, ...FULL, lastTransitionTime: 'then' }] })
   const still = writeOf(object, { ...NONE, condition: { ...FULL, message: 'still full' } }, 'now')
@@ -91,7 +100,7 @@ test('conditions of others stay; the time moves only with the status', () => {
   assert.deepEqual(cured.annotations, { [ALLOCATED_FROM_POOL]: 'a' })
 })
 
-test('what was written reads back as what was desired', () => {
+test('parseServiceStatus round-trips the output of buildStatusWrite', () => {
   const write = writeOf(service({}), HELD, 'now')
   assert.deepEqual(holdingOf(service(write.status, { [ALLOCATED_FROM_POOL]: 'a' })), HELD)
 })

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a Service holds, and what it should hold: addresses, the pool annotation and our conditions, which are written
- * together. Pure: the writer carries it out.
+ * Pure functions for the parts of a Service that the controller manages and writes together: the ingress addresses, the
+ * pool annotation and the metallb.io conditions.
  */
 
 import { ALLOCATED_FROM_POOL, type Verdict } from '../../ipam/converge.ts'
@@ -11,27 +11,35 @@ import { findTruncated } from '../../lib/object-limits.ts'
 import { type Fields, fieldAt, fieldsOf, listAt, textAt } from '../../lib/unchecked.ts'
 import { parseService, type Service } from '../../model/service.ts'
 
+/** Type of the Service condition that reports the result of address allocation. */
 export const CONDITION = 'metallb.io/AddressAssigned'
 
-/** Whether a node announces the Service (announced.ts). */
+/** Type of the Service condition that reports whether any node announces the Service (announced-condition.ts). */
 export const ANNOUNCED = 'metallb.io/Announced'
 
 export type Condition = Readonly<{ status: 'True' | 'False'; reason: string; message: string }>
 
+/** The parts of a Service that the controller manages: ingress addresses, pool annotation and conditions. */
 export type Holding = Readonly<{
   ips: readonly string[]
-  /** Value of the annotation ip-allocated-from-pool. */
+  /** Value of the ip-allocated-from-pool annotation, or null if it is not set. */
   pool: string | null
   condition: Condition | null
-  /** Null for most Services: one that was always announced has no such condition. */
+  /**
+   * The metallb.io/Announced condition. Null for most Services, because it is only added after an announcement failure.
+   */
   announced: Condition | null
-  /** The status also contains a hostname, and so speakers announce none of the addresses. */
+  /**
+   * Set if status.loadBalancer.ingress also contains a hostname, in which case speakers announce none of the addresses.
+   */
   isMixed?: true
-  /** Another program decides on the addresses: a write leaves them exactly as they are. */
+  /** Set if a competing controller manages the addresses. A write then leaves them unchanged. */
   isTheirs?: true
 }>
 
-/** Reads what the object holds now. Malformed parts count as absent. */
+/**
+ * Parses the addresses, pool annotation and metallb.io conditions of a Service. Malformed parts are treated as absent.
+ */
 export function holdingOf(object: KubeObject): Holding {
   const ingress = listAt(object['status'], 'loadBalancer', 'ingress')
   const ips = ingress.map((entry) => textAt(entry, 'ip')).filter((ip) => ip !== '')
@@ -52,8 +60,8 @@ function readCondition(object: KubeObject, type: string): Condition | null {
 }
 
 /**
- * Returns what the Service should hold after this verdict. If it keeps an address although its request is invalid, the
- * reason says so. Without an address, there is no condition about announcing.
+ * Returns the desired Service status for an allocation result. If the Service keeps its address despite an invalid
+ * request, the condition is True with the error as its reason. A Service without an address has no Announced condition.
  */
 export function desiredOf({ lease, refusal }: Verdict, announced: Condition | null = null): Holding {
   const condition = assignedOf(lease, refusal)
@@ -66,8 +74,8 @@ function assignedOf(lease: Verdict['lease'], refusal: Verdict['refusal']): Condi
 }
 
 /**
- * Whether the difference is worth a write. A valid Service without our condition, as MetalLB leaves it, is not written
- * for the condition alone; it gets the condition with its next change.
+ * Returns whether the current Service status differs enough from the desired one to justify a write. A valid Service
+ * that only lacks the AddressAssigned condition, as MetalLB leaves it, gets the condition with its next change.
  */
 export function differs(held: Holding, desired: Holding): boolean {
   if (held.isMixed || held.pool !== desired.pool || held.ips.join() !== desired.ips.join()) return true
@@ -82,11 +90,14 @@ function alike(a: Condition | null, b: Condition | null): boolean {
 
 const OURS: ReadonlySet<string> = new Set([CONDITION, ANNOUNCED])
 
-/** Returns the write that makes the status match `desired`; keeps conditions of others. `now` is RFC 3339. */
+/**
+ * Builds the write that sets a Service's status to `desired` and preserves the conditions of other controllers. `now`
+ * is an RFC 3339 timestamp.
+ */
 export function writeOf(object: KubeObject, desired: Holding, now: string): StatusWrite {
   const status = fieldsOf(object['status'])
   const { resourceVersion } = object.metadata
-  // Writing back a truncated status would delete what other programs have written there.
+  // Writing back a truncated status would delete what other controllers have written.
   const isPartial = findTruncated(object.metadata, 'status.conditions', 'status.loadBalancer') !== undefined
   const others = listAt(status, 'conditions').filter((entry) => !OURS.has(textAt(entry, 'type')))
   const ours = [
@@ -111,7 +122,7 @@ export function writeOf(object: KubeObject, desired: Holding, now: string): Stat
   }
 }
 
-/** Returns the object as it is after the write. */
+/** Returns a copy of the Service with the status write applied. */
 export function written(
   object: KubeObject,
   { status: sent, annotations, ownedConditions }: StatusWrite,
@@ -124,7 +135,9 @@ export function written(
   return { ...object, metadata: { ...object.metadata, annotations: Object.fromEntries(kept), ...version }, status }
 }
 
-/** The transition time of a condition changes only with its status (Kubernetes API conventions). */
+/**
+ * Returns the lastTransitionTime of a condition, which changes only when its status does (Kubernetes API conventions).
+ */
 function since(before: Fields, { status }: Condition, now: string): string {
   return before['status'] === status ? textAt(before, 'lastTransitionTime') || now : now
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Namespace isolation as a property. Every string that belongs to another namespace contains MARK. After a random history,
- * nothing that the controller has written into the tenant's namespace may contain it.
+ * Property test of namespace isolation. Every string that belongs to another namespace contains MARK. After a random
+ * history, nothing that the controller has written into the tenant's namespace may contain MARK.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -43,7 +43,10 @@ const rarely = <T>(...values: T[]) =>
 const dropUndefined = <T>(fields: Record<string, T | undefined>) =>
   Object.fromEntries(Object.entries(fields).filter((entry): entry is [string, T] => entry[1] !== undefined))
 
-/** `prefix` is a part of each string of the Service, except for the sharing key `agreed`, which both namespaces know. */
+/**
+ * Generates random operations on Services. Every string of a Service contains `prefix`, except the sharing key
+ * `agreed`, which both namespaces know.
+ */
 function generateServiceSteps(namespace: string, prefix: string): fc.Arbitrary<Step> {
   const choices = fc.record({
     name: fc.constantFrom(`${prefix}-a`, `${prefix}-b`),
@@ -84,7 +87,10 @@ function generateServiceSteps(namespace: string, prefix: string): fc.Arbitrary<S
   })
 }
 
-/** A reservation with a marked name is never for the tenant. The other one may be for both namespaces. */
+/**
+ * Generates random AddressReservations. One with a marked name is never for the tenant; the other may be for both
+ * namespaces.
+ */
 const reservationSteps: fc.Arbitrary<Step> = fc
   .record({
     name: fc.constantFrom(...RESERVATIONS),
@@ -110,7 +116,7 @@ const steps = fc.oneof(
   { arbitrary: reservationSteps, weight: 1 },
 )
 
-/** Returns the API server after the history. */
+/** Runs a controller through the history and returns the fake API server. */
 async function playHistory(pools: readonly KubeObject[], history: readonly Step[]): Promise<MemoryObjects> {
   const api = new MemoryObjects()
   api.apply(...pools)
@@ -129,7 +135,10 @@ async function playHistory(pools: readonly KubeObject[], history: readonly Step[
   return api
 }
 
-/** Events and refusals that involve a second Service, a reservation or a closed pool. The histories must reach each. */
+/**
+ * Event and failure reasons that involve a second Service, a reservation or a restricted pool. The histories must
+ * produce each of them.
+ */
 const EXPECTED_REASONS = [
   'addressInUse',
   'sharingKeyMismatch',
@@ -146,7 +155,7 @@ const EXPECTED_REASONS = [
   'ClearAssignment',
 ]
 
-test("Controller: no event, condition or annotation in a tenant's namespace contains a string of another namespace", async () => {
+test("Controller never leaks a string of another namespace into a tenant's events, conditions or annotations", async () => {
   const seen = new Set<string>()
   const histories = fc.array(steps, { minLength: 20, maxLength: 30 })
   for (const [pools, numRuns] of [
@@ -177,7 +186,7 @@ const INVALID_ALLOCATIONS = [
   { namespaceSelectors: [{ matchLabels: { team: `${MARK} value` } }] },
 ]
 
-test('Controller: an error in a selector of a pool does not show its labels to a tenant that waits for the pool', async () => {
+test('Controller does not reveal the labels of an invalid pool selector to a tenant waiting for that pool', async () => {
   const metadata = { name: 'web', namespace: TENANT, labels: {}, annotations: { 'metallb.io/address-pool': 'vip' } }
   const waiting = { apiVersion: 'v1', kind: 'Service', metadata, spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } }
   for (const serviceAllocation of INVALID_ALLOCATIONS) {

@@ -12,7 +12,7 @@ import { readKept } from '../daemon/kept-configuration.ts'
 import { textOf } from '../daemon/last-valid.ts'
 import { Keeper } from './keeper.ts'
 
-/** One second lasts 5 ms. */
+/** A clock on which one second takes 5 ms. */
 const quickClock = { ...systemClock, after: (ms: number, fire: () => void) => systemClock.after(ms / 200, fire) }
 const pause = () => new Promise((resolve) => setTimeout(resolve, 50))
 
@@ -26,13 +26,13 @@ function rig(clock: Clock = quickClock) {
   const lease = { mayWrite: true }
   const keeper = new Keeper({ api, namespace: NAMESPACE, clock, log, mayWrite: () => lease.mayWrite })
   const patches = () => api.requests.filter(({ method }) => method === 'PATCH')
-  /** What was written, read in the same way as at a start. */
+  /** Decodes the written ConfigMaps in the same way as a starting controller. */
   const written = async () => {
     return await Promise.all(
       patches().map(({ body }) => readKept({ api: { request: () => Promise.resolve(body) }, namespace: NAMESPACE })),
     )
   }
-  /** Resolves after `count` writes, or after 5 s, with what was written. */
+  /** Waits for `count` writes, or at most 5 s, and returns the written configurations. */
   const writes = async (count: number) => {
     for (let tries = 0; tries < 100 && patches().length < count; tries++) await pause()
     await pause()
@@ -41,7 +41,7 @@ function rig(clock: Clock = quickClock) {
   return { api, lines, lease, keeper, writes }
 }
 
-test('what is valid is written when it is news, the latest only, and whatever another leader wrote meanwhile', async () => {
+test('LastGoodConfigWriter writes only the latest changed configuration, and writes again after regaining leadership', async () => {
   const { keeper, writes, lease } = rig()
   const [a, b] = [validOf(pool('a', ['10.0.0.0/24'])), validOf(pool('b', ['10.0.0.0/24']))]
   keeper.keep(a)
@@ -60,7 +60,7 @@ test('what is valid is written when it is news, the latest only, and whatever an
   await keeper.close()
 })
 
-test('a leader that stops within the pause after a write still writes the latest', async () => {
+test('LastGoodConfigWriter flushes the latest configuration when closed during the write delay', async () => {
   const { keeper, writes } = rig(systemClock)
   const [a, b] = [validOf(pool('a', ['10.0.0.0/24'])), validOf(pool('b', ['10.0.0.0/24']))]
   keeper.keep(a)
@@ -71,7 +71,7 @@ test('a leader that stops within the pause after a write still writes the latest
   assert.deepEqual(await writes(2), [textOf(a), textOf(b)])
 })
 
-test('who leads anew writes nothing where the same stands there', async () => {
+test('LastGoodConfigWriter writes nothing if the stored configuration is identical', async () => {
   const { api, keeper } = rig()
   const valid = validOf(pool('a', ['10.0.0.0/24']))
   const binaryData = { 'configuration.json.gz': gzipSync(textOf(valid)).toString('base64') }
@@ -85,7 +85,7 @@ test('who leads anew writes nothing where the same stands there', async () => {
   await keeper.close()
 })
 
-test('a write that fails is said once and tried again', async () => {
+test('LastGoodConfigWriter logs a failed write once and retries it', async () => {
   const { api, keeper, writes, lines } = rig()
   api.answers.push(refused('unavailable'), refused('unavailable'))
   keeper.keep(validOf(peer('p', { password: 'hush' })))
@@ -98,13 +98,13 @@ test('a write that fails is said once and tried again', async () => {
 })
 
 const ANSWERS: [name: string, answers: ScriptedApi['answers'], requests: number][] = [
-  ['nothing is kept', [refused('notFound')], 1],
-  ['it may not be read', [refused('forbidden')], 1],
-  ['something else stands there', [{ binaryData: { 'configuration.json.gz': 'eA==' } }], 1],
-  ['no answer, and then nothing is kept', [refused('unavailable'), refused('notFound')], 2],
+  ['the ConfigMap does not exist', [refused('notFound')], 1],
+  ['reading the ConfigMap is forbidden', [refused('forbidden')], 1],
+  ['the ConfigMap is corrupt', [{ binaryData: { 'configuration.json.gz': 'eA==' } }], 1],
+  ['a retry after a transient error finds no ConfigMap', [refused('unavailable'), refused('notFound')], 2],
 ]
 for (const [name, answers, requests] of ANSWERS) {
-  test(`who starts begins with nothing where ${name}`, async () => {
+  test(`LastGoodConfigWriter.load returns null if ${name}`, async () => {
     const { api, keeper } = rig()
     api.answers.push(...answers)
     assert.equal(await keeper.load(), null)

@@ -12,20 +12,26 @@ import { textOf } from '../daemon/last-valid.ts'
 
 export type KeeperOptions = Place & Readonly<{ mayWrite(): boolean; clock: Clock; log: Log }>
 
-/** Minimum time between two writes: objects that are applied together arrive one after the other. */
+/** Minimum interval between two writes, because objects that are applied together arrive one at a time. */
 const PAUSE_MS = 1000
 const KEY = 'configuration'
 
-/** Errors for which a retry is useless. */
+/** API error codes that are not worth retrying. */
 const REFUSALS: ReadonlySet<string> = new Set(['unauthorized', 'forbidden', 'invalid'])
 
-/** Stores the last valid configuration in the cluster, for a start while the configuration has errors. */
+/**
+ * Stores the last known good configuration in a ConfigMap, so that a controller can start while the current
+ * configuration is invalid.
+ */
 export class Keeper {
   readonly #options: KeeperOptions
   readonly #queue: WorkQueue
   readonly #closing = new AbortController()
   #valid: Valid | null = null
-  /** Text that is stored in the cluster; null if unknown, because another controller may have led. */
+  /**
+   * The serialized configuration stored in the cluster; null if unknown, because another replica may have been the
+   * leader.
+   */
   #written: string | null = null
 
   constructor(options: KeeperOptions) {
@@ -42,7 +48,10 @@ export class Keeper {
     })
   }
 
-  /** Returns the stored configuration; null if it is unreadable. Retries until there is an answer, or `close`. */
+  /**
+   * Loads the stored configuration, or null if it is missing or unreadable. Retries transient errors with backoff until
+   * `close` is called.
+   */
   async load(): Promise<string | null> {
     const { clock, log } = this.#options
     const { signal } = this.#closing
@@ -59,20 +68,23 @@ export class Keeper {
     return null
   }
 
-  /** Takes the current valid configuration. */
+  /** Schedules a write of the given valid configuration if it has changed. */
   keep(valid: Valid): void {
     if (valid === this.#valid) return
     this.#valid = valid
     this.#queue.add(KEY)
   }
 
-  /** Call it when another controller leads. */
+  /** Discards the pending write and the cached ConfigMap content. Called when leadership is lost. */
   forget(): void {
     this.#valid = null
     this.#written = null
   }
 
-  /** Ends the pauses. Resolves when the latest valid configuration is written, or `forget` was called. */
+  /**
+   * Cancels the write delay and any backoff. Resolves when the latest valid configuration is written or `reset` was
+   * called.
+   */
   async close(): Promise<void> {
     this.#closing.abort()
     await this.#queue.idle()
@@ -90,7 +102,7 @@ export class Keeper {
     await sleep(clock, PAUSE_MS, this.#closing.signal)
   }
 
-  /** Returns what the previous leader stored; null if it cannot be read, so that it is written again. */
+  /** Returns the configuration that the previous leader stored, or null if it is unreadable and must be rewritten. */
   async #standing(): Promise<string | null> {
     try {
       return await readKept(this.#options)

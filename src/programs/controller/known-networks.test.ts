@@ -14,7 +14,7 @@ function rig() {
   return { clock, known, tell, taken: () => [...known.taken(null).keys()] }
 }
 
-test('a network outlasts its speaker for a while, and a stranger does not', async () => {
+test('NodeNetworkIndex remembers a network for a while after its report is deleted, but not an external host', async () => {
   const { clock, tell, taken } = rig()
   const strangers = [{ address: '192.0.2.9', mac: '02:00:00:00:00:09' }]
   tell('applied', { networks: [{ prefix: '192.0.2.0/24', gateways: ['192.0.2.1'] }], externalHosts: strangers })
@@ -25,7 +25,7 @@ test('a network outlasts its speaker for a while, and a stranger does not', asyn
   assert.deepEqual(taken(), [])
 })
 
-test('a speaker in wrong hands cannot fill the memory with objects of ever new names', () => {
+test('NodeNetworkIndex bounds the number of reports from a compromised speaker', () => {
   const { tell, taken } = rig()
   for (let at = 0; at < 2 * MOST_TELLERS; at++) {
     const first = `10.${at >> 8}.${at & 255}.0`
@@ -35,7 +35,7 @@ test('a speaker in wrong hands cannot fill the memory with objects of ever new n
   assert.equal(taken().length, 2 * MOST_TELLERS)
 })
 
-test('of a speaker in wrong hands, only a few addresses count, and no text', () => {
+test('NodeNetworkIndex limits the addresses in a report from a compromised speaker and drops malformed entries', () => {
   const { tell, taken } = rig()
   const gateways = Array.from({ length: 200 }, (_, at) => `192.0.2.${at + 1}`)
   const networks = [{ prefix: '192.0.2.0/24', gateways, nameServers: ['198.51.100.1', 7] }, { prefix: '; rm' }, null]
@@ -48,7 +48,7 @@ const withNodes = (...names: readonly string[]) => ({
   peers: [],
 })
 
-test('KnownNetworks: an interface address counts while its Node exists, and a hostile interface name is not shown', () => {
+test('NodeNetworkIndex excludes an interface address while its Node exists and hides an invalid interface name', () => {
   const { known, tell } = rig()
   const interfaceAddresses = [
     { address: '192.0.2.100', interface: 'eth0' },
@@ -62,7 +62,7 @@ test('KnownNetworks: an interface address counts while its Node exists, and a ho
   assert.equal(known.taken(withNodes('b')).size, 0)
 })
 
-test('KnownNetworks: interface addresses are bounded, and do not displace the report about a network', () => {
+test('NodeNetworkIndex bounds interface addresses without displacing network reports', () => {
   const { known, tell } = rig()
   const names = Array.from({ length: 2 * MOST_TELLERS }, (_, at) => `n${at}`)
   for (const [at, name] of names.entries()) {

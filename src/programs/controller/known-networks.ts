@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the speakers tell in their ConfigurationStates about the networks of the nodes, and the taken addresses in these. */
+/**
+ * Collects the node networks that speakers report in their ConfigurationStates, and derives the addresses that are
+ * excluded from allocation.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { type ConfiguredHosts, type TakenAddresses, takenAddresses } from '../../ipam/taken.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
@@ -14,15 +17,24 @@ import {
   strangersIn,
 } from '../../model/network.ts'
 
-/** While one speaker hands over to another, or its Pod is replaced, nobody tells of a network. Its gateway is still there. */
+/**
+ * Time for which a network is remembered after its last report. No speaker reports it during a handover or a Pod
+ * replacement, but its gateway still exists.
+ */
 export const LINGER_MS = 120_000
-/** One speaker tells of each network. A stolen speaker can make objects with any names, and further ones are ignored. */
+/**
+ * Maximum number of speakers whose network reports are cached; one speaker reports each network. Further reports are
+ * ignored, because a compromised speaker can create objects with arbitrary names.
+ */
 export const MOST_TELLERS = 256
-/** Of all nodes together. Every speaker reports its interfaces, so these do not count towards MOST_TELLERS. */
+/**
+ * Maximum number of interface addresses cached for all nodes together. Every speaker reports its interfaces, so
+ * MAX_NETWORK_REPORTERS does not apply.
+ */
 export const MAX_TOTAL_INTERFACE_ADDRESSES = 20_000
 const SPEAKER_PREFIX = 'speaker-'
 
-/** What a speaker reports if it is the first of a network. */
+/** The report of the speaker that is elected to report a network. */
 type NetworkReport = Omit<Surrounding, 'interfaceAddresses'>
 
 /** The networks in which the speaker of `node` probes new pools, and the pools that it has probed. */
@@ -32,23 +44,24 @@ type Options = Readonly<{ namespace: string; clock: Clock; onChange(): void }>
 
 const NOTHING: NetworkReport = { networks: [], strangers: [], probedNetworks: [], probedPools: [] }
 
+/** Caches the networks, gateways, external hosts and interface addresses that speakers report. */
 export class KnownNetworks {
   readonly #options: Options
-  /** By the name of the ConfigurationState; only of those that tell something. */
+  /** Non-empty network reports, keyed by ConfigurationState name. */
   readonly #told = new Map<string, NetworkReport>()
-  /** By the same name: networks that its speaker no longer tells of. */
+  /** Networks that a speaker has recently stopped reporting, keyed by ConfigurationState name. */
   readonly #lingering = new Map<string, Readonly<{ networks: readonly KnownNetwork[]; timer: Timer }>>()
-  /** By the name of the node; only of those that report some. */
+  /** Interface addresses by node name, for the nodes that report any. */
   readonly #interfaces = new Map<string, readonly InterfaceAddress[]>()
   #interfaceAddressCount = 0
   #last: Readonly<{ model: ConfiguredHosts | null; taken: TakenAddresses }> | null = null
 
-  /** `onChange` is called when `taken` changes without an event. */
+  /** Creates an empty index. `onChange` is called when the excluded addresses change without a watch event. */
   constructor(options: Options) {
     this.#options = options
   }
 
-  /** Takes an event about any object. */
+  /** Handles a watch event. Ignores all objects except ConfigurationStates. */
   take({ type, object: { kind, metadata, status } }: ObjectEvent): void {
     const { name, namespace } = metadata
     if (kind !== 'ConfigurationState' || namespace !== this.#options.namespace) return
@@ -69,7 +82,10 @@ export class KnownNetworks {
     this.#last = null
   }
 
-  /** With the addresses of the Nodes and BGPPeers of `model`. Returns the same map as long as nothing changes. */
+  /**
+   * Returns the addresses excluded from allocation, including those of the Nodes and BGPPeers in `model`. Returns the
+   * same map instance until something changes.
+   */
   taken(model: ConfiguredHosts | null): TakenAddresses {
     if (this.#last && this.#last.model === model) return this.#last.taken
     const told = [...this.#told.values()]
@@ -80,7 +96,7 @@ export class KnownNetworks {
     return this.#last.taken
   }
 
-  /** Lists the speakers that probe new pools. */
+  /** Returns the probe progress of each speaker that probes new pools. */
   listProbeProgress(): readonly ProbeProgress[] {
     return [...this.#told].flatMap(([name, { probedNetworks, probedPools }]) =>
       probedNetworks.length === 0 ? [] : { node: name.slice(SPEAKER_PREFIX.length), probedNetworks, probedPools },

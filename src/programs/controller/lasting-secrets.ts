@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Secrets that other Pods mount and wait for. The first controller creates each of them, and its keys never change. */
+/**
+ * Creates the bootstrap Secrets that other Pods mount and wait for. The first controller creates each Secret, and its
+ * keys never change.
+ */
 import { randomBytes } from 'node:crypto'
 import { hasCode, type KubeApi, KubeFault } from '../../kube/api.ts'
 import { pauseMs } from '../../kube/backoff.ts'
@@ -17,17 +20,20 @@ type SecretPlace = OpenApi & Readonly<{ log: Log }>
 type Files = Readonly<Record<string, string>>
 type LastingSecret = Readonly<{
   name: string
-  /** For the log. */
+  /** Description of the Secret for log messages. */
   what: string
-  /** The Deployment that owns it; '': none. */
+  /** Name of the Deployment that owns the Secret, or '' for no owner. */
   deployment: string
   make(): Files | Promise<Files>
 }>
 
-/** Length of the key of the member list. */
+/** Length of the memberlist encryption key in bytes. */
 const KEY_BYTES = 16
 
-/** Creates the Secrets that the flags name, and retries until they exist. A right may be missing, so nothing waits for it. */
+/**
+ * Creates the Secrets named by the flags in the background, retrying until they exist. Startup does not wait for this,
+ * because an RBAC permission may be missing.
+ */
 export function keepSecrets(flags: ControllerFlags, place: SecretPlace, signal: AbortSignal): void {
   const secrets = [
     { name: flags['ml-secret-name'], what: 'the Secret of the member list', make: makeRingKey },
@@ -38,7 +44,10 @@ export function keepSecrets(flags: ControllerFlags, place: SecretPlace, signal: 
   }
 }
 
-/** Standard base64 without padding, as MetalLB writes it; speakers use the text without decoding it. */
+/**
+ * Generates the memberlist key as standard base64 without padding, as MetalLB does. Speakers use the text without
+ * decoding it.
+ */
 function makeRingKey(): Files {
   return { secretkey: randomBytes(KEY_BYTES).toString('base64').replaceAll('=', '') }
 }
@@ -58,7 +67,10 @@ async function keepSecret(secret: LastingSecret, place: SecretPlace, signal: Abo
   }
 }
 
-/** If the Deployment that should own the Secret cannot be read, it gets no owner, because Pods wait for it. Throws KubeFault. */
+/**
+ * Creates the Secret unless it exists. If the owning Deployment cannot be read, the Secret is created without an owner,
+ * because Pods are waiting for it. Throws KubeError.
+ */
 async function ensureSecret(
   { name, what, deployment, make }: LastingSecret,
   { api, namespace, log }: SecretPlace,
@@ -83,7 +95,10 @@ async function ensureSecret(
   }
 }
 
-/** Returns the fault if a retry is useless: the Deployment does not exist or may not be read. */
+/**
+ * Returns an owner reference to the Deployment. Returns the error instead of throwing it if it is permanent (not found
+ * or forbidden).
+ */
 async function ownerOf(api: KubeApi, namespace: string, name: string): Promise<Owner | KubeFault> {
   try {
     const deployment = await api.request({ method: 'GET', path: pathOf(DEPLOYMENTS, { namespace, name }) })

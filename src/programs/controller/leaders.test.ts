@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Several controllers on one API: handovers, pauses, kills and late writes. */
+/** Tests several controller replicas against one API server, with leader handovers, pauses, crashes and late writes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
@@ -48,13 +48,13 @@ async function rig(...objects: readonly KubeObject[]) {
   return { api, one, two }
 }
 
-test('on standby nothing is decided and nothing is written', async () => {
+test('Controller on standby neither reconciles nor writes', async () => {
   const { api, one } = await rig(service('web'))
   await turns(20)
   assert.deepEqual([api.statusWrites, one.controller.leads], [[], false])
 })
 
-test('a hand-over changes nothing that is in order, and writes nothing', async () => {
+test('Controller writes nothing after a leader handover if all Services are up to date', async () => {
   const { api, one, two } = await rig(service('web'), service('db'))
   await one.lead()
   await one.controller.settled()
@@ -69,7 +69,7 @@ test('a hand-over changes nothing that is in order, and writes nothing', async (
   assert.deepEqual([api.statusWrites.length, api.eventWrites.length], [writes, events])
 })
 
-test('a Service that changes while its address is on its way gets that address, with its next version', async () => {
+test('Controller retries an in-flight status write with the same address after the Service is updated', async () => {
   const { api, one } = await rig()
   await one.lead()
   const gate = Promise.withResolvers<void>()
@@ -86,18 +86,18 @@ test('a Service that changes while its address is on its way gets that address, 
   assert.equal(api.eventWrites.filter(({ reason }) => reason === 'IPAllocated').length, 1)
 })
 
-test('a late write of a paused leader: the earlier holder keeps the address, the other Service gets another', async () => {
+test('Controller keeps an address written late by a paused leader and gives the other Service a different one', async () => {
   const { api, one, two } = await rig()
   await one.lead()
   await one.controller.settled()
   const [late, held] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   one.onTheWay = late.promise
   api.apply(service('z'))
-  await turns(10) // z keeps the first address, whose write is still in progress
+  await turns(10) // Service z is allocated the first address, and its write is still in flight.
   api.delete('Service', 'default', 'z-gone')
   two.onTheWay = held.promise
   api.apply(service('a'))
-  one.mayWrite = false // paused: it knows neither a nor that its Lease has expired
+  one.mayWrite = false // The replica is paused: it has not seen Service a or the expiry of its Lease.
   await two.lead()
   await turns(10)
   late.resolve()
@@ -111,7 +111,7 @@ test('a late write of a paused leader: the earlier holder keeps the address, the
   assert.ok(api.outdatedWrites.length > 0)
 })
 
-test('what somebody else gave while ours was on its way stays, if nobody else has it', async () => {
+test('Controller adopts a free address that another writer assigned while its write was in flight', async () => {
   const { api, one } = await rig()
   await one.lead()
   const gate = Promise.withResolvers<void>()
@@ -133,11 +133,11 @@ const sharing = (name: string, { port = [80], key = 'k', year = 2026 }): KubeObj
   return { ...rest, metadata: { ...metadata, annotations, creationTimestamp: `${year}-01-01T00:00:00Z` } }
 }
 const THEFTS: [name: string, change: { port?: number[]; key?: string }][] = [
-  ['takes the port of the other one', { port: [81, 80] }],
-  ['takes another sharing key', { port: [81], key: 'mine' }],
+  ["adds the other Service's port", { port: [81, 80] }],
+  ['changes its sharing key', { port: [81], key: 'mine' }],
 ]
 for (const [name, change] of THEFTS) {
-  test(`who shares an address and ${name} while nobody leads has to go, though that Service is older`, async () => {
+  test(`Controller evicts the older Service from a shared address if it ${name} while there is no leader`, async () => {
     const { api, one, two } = await rig(sharing('web', {}), sharing('evil', { port: [81], year: 2020 }))
     await one.lead()
     await one.controller.settled()
@@ -152,7 +152,7 @@ for (const [name, change] of THEFTS) {
   })
 }
 
-test('200 random runs: leaders that overlap, pause, hand over and die; no address twice, none lost', async () => {
+test('Controller never duplicates or loses an address when leaders overlap, pause, hand over and crash (200 random runs)', async () => {
   for (let seed = 1; seed <= 200; seed++) await randomRun(seed)
 })
 
@@ -190,13 +190,13 @@ async function randomRun(seed: number): Promise<void> {
   await last.lead()
   await quiet(last)
   assertSound(api, `seed ${seed}`)
-  assert.deepEqual(oldOnes(api), old, `seed ${seed}: a Service that nobody touched was moved`)
+  assert.deepEqual(oldOnes(api), old, `seed ${seed}: an untouched Service changed its address`)
   const before = holdings(api)
   last.kill()
   const next = await open()
   await next.lead()
   await quiet(next)
-  assert.deepEqual(holdings(api), before, `seed ${seed}: a hand-over changed something`)
+  assert.deepEqual(holdings(api), before, `seed ${seed}: a leader handover changed an assignment`)
   await next.controller.stop()
 }
 
@@ -214,8 +214,16 @@ async function quiet({ controller }: Replica): Promise<void> {
 function assertSound(api: MemoryObjects, when: string): void {
   const held = [...holdings(api).values()]
   const ips = held.filter((ip) => ip !== '')
-  assert.equal(new Set(ips).size, ips.length, `${when}: an address twice: ${JSON.stringify([...holdings(api)])}`)
-  assert.equal(ips.length, Math.min(SIZE, held.length), `${when}: room was left: ${JSON.stringify([...holdings(api)])}`)
+  assert.equal(
+    new Set(ips).size,
+    ips.length,
+    `${when}: an address was assigned twice: ${JSON.stringify([...holdings(api)])}`,
+  )
+  assert.equal(
+    ips.length,
+    Math.min(SIZE, held.length),
+    `${when}: a Service is pending although the pool has free addresses: ${JSON.stringify([...holdings(api)])}`,
+  )
 }
 
 function dice(seed: number): (sides: number) => number {

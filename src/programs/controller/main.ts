@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb controller`. Each part is built once, in order, and gets the parts built before it. */
+/** Entry point of `metallb controller`. Constructs each component once, in dependency order. */
 
 import { systemClock as clock, sleep, within } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
@@ -21,10 +21,13 @@ import { lossesBy, type ObjectChange } from './webhooks/losses.ts'
 import { judgeReservation } from './webhooks/reservations.ts'
 import type { Webhooks, WebhooksOptions } from './webhooks/webhooks.ts'
 
-/** Time for callers to learn that this replica is stopping. */
+/** Time for which webhooks keep serving at shutdown, until API servers learn that this replica is stopping. */
 const DRAIN_MS = 2000
 
-/** Runs until SIGTERM or SIGINT, then releases the Lease. Throws Fault for a wrong flag, and for a port in use. */
+/**
+ * Runs the controller until SIGTERM or SIGINT, then releases the Lease. Throws OperationalError for an invalid flag or
+ * a port in use.
+ */
 export async function main(flags: ControllerFlags, warnings: readonly string[]): Promise<void> {
   const daemon = await openDaemon('controller', flags, warnings)
   const { log, isInCluster, shown } = daemon
@@ -97,8 +100,9 @@ async function openEnvironment(flags: ControllerFlags, log: Log): Promise<Contro
 }
 
 /**
- * Returns a function to call when the objects have been read. With webhooks, readiness does not wait for that, only for
- * the ability to answer: BGPPeers stored as v1beta1 can be listed only after a ready controller converts them.
+ * Registers the startup readiness condition and returns a function to call once the objects have been listed. With
+ * webhooks enabled, readiness depends only on the webhook server, because BGPPeers stored as v1beta1 cannot be listed
+ * until a ready controller converts them.
  */
 function expectStart(flags: ControllerFlags, { isInCluster, readiness }: DaemonBase): () => void {
   if (isInCluster && flags['webhook-mode'] !== 'disabled') {
@@ -140,7 +144,7 @@ async function openWebhooks(
   })
 }
 
-/** A replica that serves webhooks continues for a while, so that no call fails while a Deployment replaces its Pods. */
+/** Keeps serving webhooks for a short time, so that no admission call fails while the Deployment replaces its Pods. */
 async function drained(webhooks: Webhooks | null): Promise<void> {
   if (webhooks?.ready() === true) await sleep(clock, DRAIN_MS)
 }

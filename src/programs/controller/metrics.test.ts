@@ -11,13 +11,13 @@ import type { Service } from '../../model/service.ts'
 import { Allocations } from './allocations.ts'
 import { registerAllocatorMetrics, registerWebhookMetrics } from './metrics.ts'
 
-/** A ledger, its metrics, and a clock that the test sets. */
+/** Creates an allocation table with its metrics and a manually set clock. */
 function world(...pools: readonly ReturnType<typeof pool>[]) {
   const now = { ms: 1000 }
   const clock: Clock = {
     monotonicMs: () => now.ms,
     wallMs: () => 0,
-    after: () => assert.fail('nothing ticks'),
+    after: () => assert.fail('no timer must be started'),
   }
   const ledger = new Ledger(pools)
   const allocations = new Allocations(clock)
@@ -28,7 +28,7 @@ function world(...pools: readonly ReturnType<typeof pool>[]) {
     allocations.onVerdict(given, verdict, ledger)
     return written(given, verdict)
   }
-  /** Rendered series of this name that are not 0. */
+  /** Returns the non-zero rendered series of the named metric. */
   const series = (name: string) =>
     (metrics.render().match(new RegExp(`^${name}\\{.*`, 'gm')) ?? []).filter((line) => !line.endsWith(' 0'))
   return { now, ledger, allocations, metrics, decide, series }
@@ -37,7 +37,7 @@ function world(...pools: readonly ReturnType<typeof pool>[]) {
 const FAILURES = 'metallb_allocator_allocation_failures_total'
 const GIVEN = 'metallb_allocator_addresses_allocated_total'
 
-test('pools: what they have and what is in use, by MetalLB’s names and the aliases', () => {
+test("allocator metrics export pool size and usage under MetalLB's names and their aliases", () => {
   const { decide, metrics } = world(pool('a', '192.0.2.0/30 2001:db8::/126'), pool('b', '198.51.100.1/32'))
   decide(service('default/web', dual))
   const lines = metrics.render().match(/^metallb_(allocator|ip)_[a-z46_]*addresses[a-z_]*\{pool="a"\} .*/gm)
@@ -55,14 +55,14 @@ test('pools: what they have and what is in use, by MetalLB’s names and the ali
   ])
 })
 
-test('an IPv6 pool without bounds is int64’s largest number', () => {
+test('allocator metrics cap the size of a huge IPv6 pool at the int64 maximum', () => {
   const { series } = world(pool('a', '2001:db8::/32'))
   assert.deepEqual(series('metallb_allocator_ipv6_addresses_total'), [
     'metallb_allocator_ipv6_addresses_total{pool="a"} 9223372036854776000',
   ])
 })
 
-test('the certificate of the webhooks: the second in which it expires, and nothing while there is none', () => {
+test('webhook metrics export the certificate expiry time in seconds, and no series without a certificate', () => {
   const webhooks = { expiresAtMs: (): number | null => null }
   const metrics = new Metrics()
   registerWebhookMetrics(metrics, webhooks)
@@ -71,21 +71,21 @@ test('the certificate of the webhooks: the second in which it expires, and nothi
   assert.match(metrics.render(), /^metallb_webhook_certificate_expiration_timestamp_seconds 1800000000$/m)
 })
 
-test('series of a pool end with it', () => {
+test('allocator metrics drop the series of a deleted pool', () => {
   const { ledger, metrics } = world(pool('a', '192.0.2.0/30'), pool('b', '198.51.100.1/32'))
   ledger.setPools([pool('b', '198.51.100.1/32')])
   assert.doesNotMatch(metrics.render(), /pool="a"/)
   ledger.setPools([])
-  assert.doesNotMatch(metrics.render(), /pool=/, 'as on a controller that does not lead')
+  assert.doesNotMatch(metrics.render(), /pool=/, 'no series without pools, as on a follower')
 })
 
-test('failures start at 0 for every pool and reason, and for requests that name no pool', () => {
+test('allocation failure counters start at 0 for every pool and reason, including the empty pool label', () => {
   const { metrics } = world(pool('a', '192.0.2.0/30'))
   const zeros = metrics.render().match(new RegExp(`^${FAILURES}\\{.*\\} 0$`, 'gm'))
   assert.equal(zeros?.length, 2 * REFUSAL_CODES.length)
 })
 
-test('addresses count when they are given, not when they are kept or taken over', () => {
+test('allocated address counter includes new allocations but not existing or adopted addresses', () => {
   const { decide, series } = world(pool('a', '192.0.2.0/30'))
   const held = decide(service('default/web'))
   assert.deepEqual(series(GIVEN), [`${GIVEN}{pool="a"} 1`])
@@ -94,7 +94,7 @@ test('addresses count when they are given, not when they are kept or taken over'
   assert.deepEqual(series(GIVEN), [`${GIVEN}{pool="a"} 1`])
 })
 
-test('a refusal counts when it is made, and again every minute while it lasts', () => {
+test('allocation failure counter increments on a failure and again every minute while it persists', () => {
   const { now, decide, series, allocations } = world(pool('a', '192.0.2.0/32'), pool('b', '198.51.100.1/32'))
   const named = asks({ 'address-pool': 'a' })
   decide(service('default/first', named))
@@ -104,23 +104,23 @@ test('a refusal counts when it is made, and again every minute while it lasts', 
   assert.deepEqual(series(FAILURES), counted(1))
   now.ms += 59_999
   decide(second)
-  assert.deepEqual(series(FAILURES), counted(1), 'the same refusal again is no new one')
+  assert.deepEqual(series(FAILURES), counted(1), 'a repeated failure is not counted as a new one')
   now.ms += 1
   assert.deepEqual(series(FAILURES), counted(2))
   now.ms += 600_000
   assert.deepEqual(series(FAILURES), counted(12))
   allocations.onGone('default/second')
   now.ms += 600_000
-  assert.deepEqual(series(FAILURES), counted(12), 'a counter keeps what it counted')
+  assert.deepEqual(series(FAILURES), counted(12), 'the counter keeps its value after the Service is deleted')
 })
 
-test('a refusal ends with an address, with another reason, with the term', () => {
+test('allocation failure counter stops incrementing on allocation, on a new reason and at the end of leadership', () => {
   const { now, decide, series, allocations, ledger } = world(pool('a', '192.0.2.0/32'))
   decide(service('default/first'))
   const second = service('default/second')
   decide(second)
   const [noRoom] = series(FAILURES)
-  assert.match(noRoom ?? '', /pool="",reason="poolExhausted"\} 1$/, 'a request that names no pool')
+  assert.match(noRoom ?? '', /pool="",reason="poolExhausted"\} 1$/, 'the pool label is empty if no pool is requested')
   now.ms += 60_000
   decide(service('default/second', asks({ 'address-pool': 'nowhere' })))
   now.ms += 60_000

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The controller's own metrics: use of the pools, results of requests, and Services in trouble. The series of a pool end with it. */
+/**
+ * Prometheus metrics of the controller: pool usage, allocation results and unhealthy Services. The series of a pool
+ * disappear when it is deleted.
+ */
 import type { PoolCounters } from '../../ipam/ledger.ts'
 import { REFUSAL_CODES } from '../../ipam/refusal.ts'
 import type { Metrics } from '../../lib/metrics.ts'
@@ -19,7 +22,7 @@ const TOTAL: Reading = (pool) => IPV4_TOTAL(pool) + IPV6_TOTAL(pool)
 const IN_USE_HELP = 'Addresses of the pool that Services hold; a shared one counts once.'
 const TOTAL_HELP = 'Addresses that the pool has.'
 
-/** Name, help and reading. The last three are aliases of the first ones, which guides use. */
+/** Name, help text and value of each pool gauge. The last three are aliases that third-party guides use. */
 const GAUGES: readonly (readonly [string, string, Reading])[] = [
   ['metallb_allocator_addresses_in_use_total', IN_USE_HELP, IN_USE],
   ['metallb_allocator_addresses_total', TOTAL_HELP, TOTAL],
@@ -33,12 +36,15 @@ const GAUGES: readonly (readonly [string, string, Reading])[] = [
 ]
 
 const DARK = 'addressDark'
-/** The reasons of the condition metallb.io/Announced that are trouble, and that nobody answers on the link. */
+/**
+ * Values of the `reason` label: the metallb.io/Announced reasons that indicate a problem, plus the one for a failed L2
+ * probe.
+ */
 const REASONS = [...SILENCE_REASONS, ...UNANNOUNCED_REASONS, DARK].filter((reason) => !isIntended(reason))
 
 type Counted = Pick<ControllerView, 'dark'> & Readonly<{ services: Pick<ControllerView['services'], 'values' | 'get'> }>
 
-/** Registers which Services are in trouble, and how many no node announces. Only the leader knows, so others have no series. */
+/** Registers the metrics for unhealthy and unannounced Services. Only the leader exports these series. */
 export function registerServiceMetrics(metrics: Metrics, view: Pick<ControllerView, 'leads'> & Counted): void {
   metrics
     .gauge('metallb_services_unannounced', 'Services whose address no node announces, by reason.', ['reason'])
@@ -63,7 +69,10 @@ export function registerServiceMetrics(metrics: Metrics, view: Pick<ControllerVi
 
 type Trouble = Readonly<Record<'service' | 'condition' | 'reason', string>>
 
-/** The conditions of Services that are False, unless that is intended. A dark address counts, whatever the books say. */
+/**
+ * Yields the metric labels of each unexpectedly False Service condition. A Service whose address fails the L2 probe is
+ * reported as unannounced regardless of its condition.
+ */
 function* troubles({ services, dark }: Counted): Generator<Trouble> {
   const darkOnes = dark?.()
   for (const { service, held } of services.values()) {
@@ -79,7 +88,9 @@ function* troubles({ services, dark }: Counted): Generator<Trouble> {
   }
 }
 
-/** Registers when the certificate of the webhooks expires. There is no series while there is no certificate. */
+/**
+ * Registers the expiry time of the webhook serving certificate. No series is exported while there is no certificate.
+ */
 export function registerWebhookMetrics(metrics: Metrics, webhooks: Pick<Webhooks, 'expiresAtMs'>): void {
   const help = 'When the certificate that the webhooks show expires, in seconds since 1970.'
   metrics.gauge('metallb_webhook_certificate_expiration_timestamp_seconds', help).readFrom(() => {
@@ -89,8 +100,8 @@ export function registerWebhookMetrics(metrics: Metrics, webhooks: Pick<Webhooks
 }
 
 /**
- * Registers the metrics. All values are read at scrape time. There are no counters while another controller leads, so
- * that sums over all controllers are right.
+ * Registers the pool usage and allocation metrics, whose values are read at scrape time. Followers export no series, so
+ * that sums over all replicas are correct.
  */
 export function registerAllocatorMetrics(
   metrics: Metrics,

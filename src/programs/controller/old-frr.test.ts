@@ -10,7 +10,7 @@ const SPEAKERS = {
 }
 type Row = Readonly<{
   name: string
-  /** Nodes with FRR, then those that were excluded. */
+  /** Space-separated nodes that run FRR, and nodes that have been excluded. */
   frr: readonly [string, string]
   speakers: Readonly<Record<string, keyof typeof SPEAKERS>>
   restedMs?: number
@@ -19,62 +19,62 @@ type Row = Readonly<{
 
 const ROWS: readonly Row[] = [
   {
-    name: 'nothing happens before a speaker of ours runs',
+    name: 'waits until a metallb-ts speaker is running',
     frr: ['a b c', ''],
     speakers: { a: 'old', b: 'old', c: 'old' },
     step: "wait: the speaker of a is still MetalLB's",
   },
   {
-    name: 'the first speaker of ours waits for its sessions',
+    name: 'excludes the node of the first metallb-ts speaker',
     frr: ['a b c', ''],
     speakers: { a: 'old', b: 'old', c: 'new' },
     step: 'exclude c',
   },
   {
-    name: 'its FRR has not ended yet',
+    name: 'waits while the FRR Pod of an excluded node is terminating',
     frr: ['a b c', 'c'],
     speakers: { a: 'old', b: 'old', c: 'new' },
     step: 'wait: the FRR of c is ending',
   },
   {
-    name: 'it has no session yet',
+    name: 'waits while the speaker of an excluded node is not ready',
     frr: ['a b', 'c'],
     speakers: { a: 'old', b: 'old', c: 'new' },
     step: 'wait: the speaker of c is not ready',
   },
   {
-    name: 'it was ready before, so its sessions get some time',
+    name: 'allows time for the sessions of a speaker that was already ready',
     frr: ['a b', 'c'],
     speakers: { a: 'ready', b: 'ready', c: 'ready' },
     restedMs: 9_999,
     step: 'wait: the last node gets its sessions',
   },
   {
-    name: 'the speaker for which the rollout waits comes first',
+    name: 'prefers the node whose speaker blocks the rollout',
     frr: ['a b', 'c'],
     speakers: { a: 'ready', b: 'new', c: 'ready' },
     step: 'exclude b',
   },
   {
-    name: 'a node that has left the cluster stops nothing',
+    name: 'ignores an excluded node that has left the cluster',
     frr: ['a b', 'c'],
     speakers: { a: 'ready', b: 'old' },
     step: 'exclude a',
   },
   {
-    name: 'a node is between two speakers',
+    name: 'waits for an unready speaker while another node has none',
     frr: ['a', 'b c'],
     speakers: { b: 'ready', c: 'new' },
     step: 'wait: the speaker of c is not ready',
   },
   {
-    name: 'a node that gets no speaker comes last',
+    name: 'excludes a node without a speaker last',
     frr: ['a', 'b c'],
     speakers: { b: 'ready', c: 'ready' },
     step: 'exclude a',
   },
   {
-    name: 'no FRR is left',
+    name: 'deletes the DaemonSet when no FRR Pod is left',
     frr: ['', 'a b c'],
     speakers: { a: 'ready', b: 'ready', c: 'ready' },
     step: 'delete',
@@ -89,7 +89,7 @@ function shown(step: OldFrrStep): string {
 }
 
 for (const { name, frr, speakers, restedMs = 10_000, step } of ROWS) {
-  test(`FRR leaves the nodes: ${name}`, () => {
+  test(`planFrrRemovalStep ${name}`, () => {
     const [running, excluded] = frr.map(words)
     assert.ok(running && excluded)
     const pods = new Map(Object.entries(speakers).map(([node, kind]) => [node, SPEAKERS[kind]]))
@@ -97,20 +97,20 @@ for (const { name, frr, speakers, restedMs = 10_000, step } of ROWS) {
   })
 }
 
-/** Applies the part of a merge patch that replaces the affinity. */
+/** Returns the patch that excludes `node` from a DaemonSet with the given affinity. */
 function patched(node: string, affinity: object = {}): object {
   const spec = { template: { spec: { affinity } } }
   return withoutNode({ metadata: { resourceVersion: '7' }, spec }, node)
 }
 
-test('a node is excluded by its name, and those that were excluded before stay so', () => {
+test('buildNodeExclusionPatch excludes a node by name and keeps earlier exclusions', () => {
   const first = patched('a')
   assert.deepEqual(excludedFrom(first), new Set(['a']))
   assert.deepEqual(excludedFrom(withoutNode(first, 'b')), new Set(['a', 'b']))
   assert.deepEqual(excludedFrom({}), new Set())
 })
 
-test('each alternative of an affinity excludes the node, and keeps what it asks for', () => {
+test('buildNodeExclusionPatch adds the exclusion to every nodeSelectorTerm and keeps its expressions', () => {
   const zones = ['x', 'y'].map((zone) => ({ matchExpressions: [{ key: 'zone', operator: 'In', values: [zone] }] }))
   const required = { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: zones } }
   const own = { matchFields: [{ key: 'metadata.name', operator: 'NotIn', values: ['a'] }] }
@@ -133,7 +133,7 @@ test('each alternative of an affinity excludes the node, and keeps what it asks 
   })
 })
 
-test("MetalLB's speakers are known by their grace period of 0", () => {
+test("parseSpeakerPod recognizes MetalLB's speakers by their termination grace period of 0", () => {
   const status = { conditions: [{ type: 'Ready', status: 'True' }] }
   assert.deepEqual(speakerPodOf({ spec: { terminationGracePeriodSeconds: 0 }, status }), SPEAKERS.old)
   assert.deepEqual(speakerPodOf({ spec: { terminationGracePeriodSeconds: 10 } }), SPEAKERS.new)

@@ -1,48 +1,50 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides how MetalLB's FRR leaves the nodes. MetalLB 0.16 keeps all BGP sessions in a DaemonSet of its own. A router
- * has one session with a node, so our speaker gets it only when the FRR of that node is gone. One node follows the
- * other, so that the others keep their routes.
+ * Plans the removal of MetalLB's FRR from the nodes during a migration. MetalLB 0.16 runs all BGP sessions in a
+ * separate DaemonSet. A router accepts one session per node, so a metallb-ts speaker can only connect after FRR has
+ * left its node. Nodes are migrated one at a time, so that the others keep their routes.
  */
 import { conditionOf } from '../../lib/object.ts'
 import { fieldAt, fieldsOf, listAt, textAt } from '../../lib/unchecked.ts'
 
-/** What runs on the nodes, by the names of the Nodes. */
+/**
+ * The FRR and speaker Pods on each node, keyed by node name. This is the input for planning the next FRR removal step.
+ */
 export type OldFrrScene = Readonly<{
-  /** Nodes with a Pod of the DaemonSet. */
+  /** Nodes that run a Pod of the FRR DaemonSet. */
   running: ReadonlySet<string>
-  /** Nodes that were excluded from the DaemonSet. */
+  /** Nodes that have been excluded from the FRR DaemonSet. */
   excluded: ReadonlySet<string>
   speakers: ReadonlyMap<string, SpeakerPod>
   /** Time since the last node was excluded, in milliseconds. */
   restedMs: number
-  /** Time that our speaker needs for its sessions after the FRR of its node is gone. */
+  /** Time that a speaker needs to establish its BGP sessions after FRR has left its node, in milliseconds. */
   pauseMs: number
 }>
 
 export type SpeakerPod = Readonly<{
-  /** False: a speaker of MetalLB, which announces through FRR. */
+  /** False for an upstream MetalLB speaker, which announces through FRR. */
   isOurs: boolean
   isReady: boolean
 }>
 
 export type OldFrrStep =
   | Readonly<{ type: 'exclude'; node: string }>
-  /** No node needs the DaemonSet any more. */
+  /** No node needs the FRR DaemonSet any more. */
   | Readonly<{ type: 'delete' }>
   | Readonly<{ type: 'wait'; why: string }>
 
-/** Returns what to do next. */
+/** Returns the next step in removing MetalLB's FRR: exclude a node, wait, or delete the DaemonSet. */
 export function nextOldFrrStep({ running, excluded, speakers, restedMs, pauseMs }: OldFrrScene): OldFrrStep {
   const busy = [...excluded].find((node) => running.has(node))
   if (busy !== undefined) return wait(`the FRR of ${busy} is ending`)
-  // A speaker that starts is ready when it has its sessions, or when a router did not answer for a while.
+  // A starting speaker becomes ready when its sessions are established or a router has timed out.
   const unready = [...excluded].find((node) => speakers.get(node)?.isReady === false)
   if (unready !== undefined) return wait(`the speaker of ${unready} is not ready`)
   if (excluded.size > 0 && restedMs < pauseMs) return wait('the last node gets its sessions')
   if (running.size === 0) return { type: 'delete' }
   const due = [...running].filter((node) => speakers.get(node)?.isOurs === true).toSorted()
-  // A speaker that is not ready yet waits for its sessions, and the rollout of the speakers waits for it.
+  // Prefer a speaker that is not ready: it is waiting for its sessions, and blocks the speaker rollout.
   const [next] = due.toSorted((a, b) => Number(isReady(speakers, a)) - Number(isReady(speakers, b)))
   if (next !== undefined) return { type: 'exclude', node: next }
   const old = [...speakers].find(([, { isOurs }]) => !isOurs)?.[0]
@@ -60,7 +62,10 @@ function isReady(speakers: OldFrrScene['speakers'], node: string): boolean {
   return speakers.get(node)?.isReady === true
 }
 
-/** MetalLB's chart ends its speakers without any grace period. Ours always have time to hand over. */
+/**
+ * Returns whether a speaker Pod belongs to metallb-ts and whether it is ready. MetalLB's speakers are recognized by
+ * their termination grace period of 0.
+ */
 export function speakerPodOf(pod: unknown): SpeakerPod {
   return {
     isOurs: fieldAt(pod, 'spec', 'terminationGracePeriodSeconds') !== 0,
@@ -72,7 +77,7 @@ const AFFINITY = ['affinity', 'nodeAffinity'] as const
 const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution'
 const NAME = 'metadata.name'
 
-/** Nodes that a DaemonSet excludes by their names. */
+/** Returns the nodes that a DaemonSet's node affinity excludes by name. */
 export function excludedFrom(daemonSet: unknown): ReadonlySet<string> {
   const [term] = termsOf(daemonSet)
   const fields = listAt(term, 'matchFields').filter((one) => textAt(one, 'operator') === 'NotIn')
@@ -80,8 +85,9 @@ export function excludedFrom(daemonSet: unknown): ReadonlySet<string> {
 }
 
 /**
- * The patch of a DaemonSet that excludes one more node. Its controller then deletes the Pod there. The strategy
- * `OnDelete` prevents that it restarts the other Pods, because their template changes too. A field takes one value.
+ * Builds a merge patch that excludes one more node from a DaemonSet, so that its Pod there is deleted. The patch sets
+ * the `OnDelete` update strategy, because the template change would otherwise restart the other Pods. Each node needs a
+ * separate `matchFields` entry, which accepts only one value.
  */
 export function withoutNode(daemonSet: unknown, node: string): object {
   const own = { key: NAME, operator: 'NotIn', values: [node] }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Kinds that earlier installations have left in the cluster, and that mislead people. */
+/** Detects misleading leftovers of earlier MetalLB installations: obsolete CRDs and the legacy ConfigMap. */
 import { type Remedy, sentenceFor } from '../../advice/finding.ts'
 import { isThere, type KubeApi, KubeFault, orNull } from '../../kube/api.ts'
 import { CONFIG_MAPS, CUSTOM_RESOURCE_DEFINITIONS, pathOf } from '../../kube/resource.ts'
 import type { Log } from '../../lib/log.ts'
 import { textAt } from '../../lib/unchecked.ts'
 
-/** Name of the definition, and what is wrong as long as it exists. */
+/** Name of each obsolete CRD, and the warning to show while it exists. */
 const KINDS: readonly (readonly [name: string, message: string])[] = [
   [
     'addresspools.metallb.io',
@@ -18,7 +18,7 @@ const KINDS: readonly (readonly [name: string, message: string])[] = [
   ],
 ]
 
-/** Returns a message for each such kind, and the command that removes it. Throws KubeFault. */
+/** Returns a warning and a removal command for each obsolete CRD that is still installed. Throws KubeError. */
 export async function oldKindsIn(api: Pick<KubeApi, 'request'>): Promise<readonly Remedy[]> {
   const found: Remedy[] = []
   for (const [name, message] of KINDS) {
@@ -28,7 +28,10 @@ export async function oldKindsIn(api: Pick<KubeApi, 'request'>): Promise<readonl
   return found
 }
 
-/** Returns such a sentence if the namespace has the ConfigMap of MetalLB 0.12, which many blogs show. Throws KubeFault. */
+/**
+ * Returns a warning and a removal command if the namespace has the `config` ConfigMap of MetalLB 0.12, which many
+ * guides still show. Throws KubeError.
+ */
 export async function oldConfigMapIn(api: Pick<KubeApi, 'request'>, namespace: string): Promise<readonly Remedy[]> {
   const map = await orNull(api.request({ method: 'GET', path: pathOf(CONFIG_MAPS, { namespace, name: 'config' }) }))
   if (textAt(map, 'data', 'config') === '') return []
@@ -37,7 +40,7 @@ export async function oldConfigMapIn(api: Pick<KubeApi, 'request'>, namespace: s
   return [{ message, fix: `kubectl -n ${namespace} delete configmap config` }]
 }
 
-/** Logs the old kinds. A failed request is only mentioned. */
+/** Logs a warning for each obsolete CRD. A failed API request is only logged at debug level. */
 export async function warnOfOldKinds(api: KubeApi, log: Log): Promise<void> {
   try {
     for (const remedy of await oldKindsIn(api)) log.warn(sentenceFor(remedy), { event: 'oldKind' })

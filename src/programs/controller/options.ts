@@ -24,7 +24,7 @@ export type ControllerOptions = Readonly<{
   classes: readonly string[]
   /** Whether to apply the Service defaults that an API server would set. Needed for manifests read from files. */
   fillDefaults: boolean
-  /** Whether to wait for leader election: nothing is reconciled until `lead` is called. */
+  /** Whether to wait for leader election: nothing is reconciled until `startLeading` is called. */
   standby?: boolean
   /** Persists the last valid configuration across restarts. */
   keeper?: Pick<Keeper, 'load' | 'keep' | 'forget'>

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Services whose addresses are in no pool when a controller begins to lead, or while a tool applies a change. */
+/**
+ * Tests the grace periods for Services whose address is in no pool, at the start of a leadership term or during a pool
+ * change.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { replacing } from '../../../test/model/objects.ts'
@@ -49,7 +52,7 @@ async function rig(...objects: readonly KubeObject[]) {
     },
   })
   await controller.start()
-  /** Returns which Service holds which address after this time. */
+  /** Advances the clock by `ms` and returns the address of each Service. */
   const after = async (ms: number) => {
     await clock.advance(ms)
     await controller.settled()
@@ -59,12 +62,12 @@ async function rig(...objects: readonly KubeObject[]) {
   return { api, controller, ground, after }
 }
 
-test('without any pool everybody keeps what they hold, however long', async () => {
+test('MissingPoolGrace keeps all addresses indefinitely while there is no pool', async () => {
   const { after } = await rig(holder('web', '192.0.2.1'), holder('db', '198.51.100.1'))
   assert.equal(await after(3_600_000), 'web 192.0.2.1, db 198.51.100.1')
 })
 
-test('pools that are made again one by one cost nobody an address', async () => {
+test('MissingPoolGrace keeps all addresses while the pools are recreated one by one', async () => {
   const { api, after } = await rig(holder('web', '192.0.2.1'), holder('db', '198.51.100.1'))
   api.apply(A)
   assert.equal(await after(9000), 'web 192.0.2.1, db 198.51.100.1')
@@ -72,14 +75,14 @@ test('pools that are made again one by one cost nobody an address', async () => 
   assert.equal(await after(60_000), 'web 192.0.2.1, db 198.51.100.1')
 })
 
-test('a pool that is still missing after 10 s was deleted while nobody looked; who has no address does not wait', async () => {
+test('MissingPoolGrace reallocates after 10 s if the pool is still missing, and does not delay new Services', async () => {
   const { api, after } = await rig(A, holder('db', '198.51.100.1'))
   api.apply({ ...holder('new', ''), status: {} })
   assert.equal(await after(9000), 'db 198.51.100.1, new 192.0.2.1')
   assert.equal(await after(1000), 'db 192.0.2.2, new 192.0.2.1')
 })
 
-test('while the definition of pools is being deleted, or is gone, they keep it, too', async () => {
+test('MissingPoolGrace keeps addresses while the IPAddressPool CRD is missing or being deleted', async () => {
   const { ground, after } = await rig(A, holder('db', '198.51.100.1'))
   ground.why = 'the definition is being deleted'
   assert.equal(await after(60_000), 'db 198.51.100.1')
@@ -87,14 +90,14 @@ test('while the definition of pools is being deleted, or is gone, they keep it, 
   assert.equal(await after(10_000), 'db 192.0.2.1')
 })
 
-test('a pool that is deleted under a leader is a decision: its addresses go at once', async () => {
+test('Controller releases addresses immediately when the leader observes the deletion of their pool', async () => {
   const { api, after } = await rig(A, B, holder('db', '198.51.100.1'))
   assert.equal(await after(0), 'db 198.51.100.1')
   api.delete('IPAddressPool', 'metallb-system', 'b')
   assert.equal(await after(0), 'db 192.0.2.1')
 })
 
-test('a Service that wants no address any more gives it up, whatever pools there are', async () => {
+test('MissingPoolGrace does not delay the release for a Service that is no longer a LoadBalancer', async () => {
   const { api, after } = await rig(holder('web', '192.0.2.1'))
   api.apply({ ...holder('web', '192.0.2.1'), spec: { type: 'ClusterIP', ports: [{ port: 80 }] } })
   assert.equal(await after(0), 'web ')
@@ -103,7 +106,7 @@ test('a Service that wants no address any more gives it up, whatever pools there
 const NARROWED = pool('a', '192.0.2.1-192.0.2.3')
 const NEW = replacing(pool('new', '192.0.2.4-192.0.2.9'), 'a')
 
-/** The Service `web` as it is now, but it names this pool. */
+/** Returns the current Service `web` with its address-pool annotation set to `name`. */
 function naming(api: MemoryObjects, name: string): KubeObject {
   const web = api.objects.get('Service/default/web') ?? assert.fail()
   const annotations = { ...web.metadata.annotations, 'metallb.io/address-pool': name }
@@ -111,7 +114,7 @@ function naming(api: MemoryObjects, name: string): KubeObject {
 }
 
 for (const order of ['new old web', 'new web old', 'old new web', 'old web new', 'web new old', 'web old new']) {
-  test(`a split is applied in the order ${order}: the Service keeps its address all the time`, async () => {
+  test(`PoolChangeGrace keeps a Service's address while a pool split is applied in the order ${order}`, async () => {
     const { api, after } = await rig(A, holder('web', '192.0.2.7'))
     await after(0)
     for (const step of order.split(' ')) {
@@ -122,7 +125,7 @@ for (const order of ['new old web', 'new web old', 'old new web', 'old web new',
   })
 }
 
-test('if no new pool comes, the Service gives up its address after 3 s, and nobody gets it before', async () => {
+test('PoolChangeGrace releases an address after 3 s if no new pool appears, and does not reassign it earlier', async () => {
   const { api, after } = await rig(pool('a', '192.0.2.7/32'), holder('web', '192.0.2.7'))
   await after(0)
   api.apply(naming(api, 'new'), { ...holder('next', ''), status: {} })

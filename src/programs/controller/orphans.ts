@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Services that hold an address of no pool when a term begins. This controller did not see why the pool disappeared:
- * somebody deleted it while no controller ran, or it was deleted with its definition and is about to be created again.
- * So these Services keep their addresses until there are pools that have not changed for a while.
+ * Grace period for Services whose address is in no pool when a leadership term begins. This controller did not observe
+ * why the pool disappeared: it may have been deleted while no controller was running, or together with its CRD and be
+ * about to be recreated. Such Services keep their addresses until pools exist and have been stable for a while.
  */
 import type { Ledger } from '../../ipam/ledger.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
@@ -12,7 +12,7 @@ import { supervise } from '../../lib/supervise.ts'
 import type { Service } from '../../model/service.ts'
 import type { Installation } from '../daemon/installation.ts'
 
-/** Pools that one command creates, or that a tool restores, arrive one after the other. */
+/** Time for which the pools must be unchanged. Pools that are applied or restored together arrive one at a time. */
 const COMPLETE_MS = 10_000
 const POOL = 'IPAddressPool'
 
@@ -21,24 +21,25 @@ export type OrphansOptions = Readonly<{
   installation: Pick<Installation, 'look'>
   clock: Clock
   log: Log
-  /** Lets these Services be decided on like all others. */
+  /** Schedules the Services for a normal reconcile. */
   release(keys: Iterable<string>): void
 }>
 
+/** Defers the release of addresses whose pool was already missing when this controller became the leader. */
 export class Orphans {
   readonly #options: OrphansOptions
   readonly #keys = new Set<string>()
-  /** Whether the first pass over all Services is in progress. */
+  /** Whether the first reconcile pass over all Services is still in progress. */
   #isFirst = true
   #timer: Timer | null = null
-  /** Counts changes of the pools; an answer to a request from before a change is ignored. */
+  /** Incremented on every pool change, so that the response to an earlier request is ignored. */
   #changes = 0
 
   constructor(options: OrphansOptions) {
     this.#options = options
   }
 
-  /** Whether this Service keeps its addresses although no pool contains them. */
+  /** Returns whether the Service keeps its addresses for now although no pool contains them. */
   has({ key, type, ingress }: Service): boolean {
     if (!this.#isFirst && !this.#keys.has(key)) return false
     const ips = ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
@@ -48,7 +49,7 @@ export class Orphans {
     return isOne
   }
 
-  /** Call it when the pass over all Services is complete. */
+  /** Marks the end of a reconcile pass over all Services. No Service enters the grace period after the first pass. */
   complete(): void {
     if (this.#isFirst && this.#keys.size > 0) {
       const message = 'Services hold addresses of no pool, and keep them until pools have stood for 10 s'
@@ -57,7 +58,7 @@ export class Orphans {
     this.#isFirst = false
   }
 
-  /** Call it when the pools have changed. */
+  /** Restarts the grace period after a change of the pools. */
   configured(): void {
     this.close()
     const { ledger, clock } = this.#options

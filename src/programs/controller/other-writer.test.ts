@@ -9,13 +9,25 @@ const entry = (manager: string, time: string, fieldsV1: object = ADDRESSES) => (
 const CASES: readonly (readonly [name: string, managedFields: unknown, writer: string])[] = [
   ['nobody', undefined, ''],
   ['ourselves', [entry('metallb-controller', '2026-12-20T10:00:00Z')], ''],
-  ['the other one', [entry('k3s', '2026-12-20T10:00:00Z'), entry('metallb-controller', '2026-12-20T10:00:01Z')], 'k3s'],
-  ['the last of several', [entry('a', '2026-12-20T10:00:00Z'), entry('b', '2026-12-20T10:00:01Z')], 'b'],
-  ['one that writes only conditions', [entry('c', '2026-12-20T10:00:00Z', { 'f:status': { 'f:conditions': {} } })], ''],
+  [
+    'returns the other manager even if this controller wrote later',
+    [entry('k3s', '2026-12-20T10:00:00Z'), entry('metallb-controller', '2026-12-20T10:00:01Z')],
+    'k3s',
+  ],
+  [
+    'returns the latest of several managers',
+    [entry('a', '2026-12-20T10:00:00Z'), entry('b', '2026-12-20T10:00:01Z')],
+    'b',
+  ],
+  [
+    'ignores a manager that writes only conditions',
+    [entry('c', '2026-12-20T10:00:00Z', { 'f:status': { 'f:conditions': {} } })],
+    '',
+  ],
   ['nonsense', [null, 7, { manager: 7, fieldsV1: ADDRESSES }], ''],
 ]
 for (const [name, managedFields, writer] of CASES) {
-  test(`who writes the addresses of a Service: ${name}`, () => {
+  test(`findStatusFieldManager: ${name}`, () => {
     assert.equal(writerOf({ metadata: { managedFields } }), writer)
   })
 }
@@ -27,4 +39,6 @@ const CURES = [
   ['kube-vip', /svc_enable=false/],
   ['', /loadBalancerClass/],
 ] as const
-for (const [manager, cure] of CURES) test(`the cure for '${manager}'`, () => assert.match(cureFor(manager), cure))
+for (const [manager, cure] of CURES)
+  test(`getDisableHint explains how to disable the field manager '${manager}'`, () =>
+    assert.match(cureFor(manager), cure))

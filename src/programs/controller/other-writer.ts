@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds out which other program writes the addresses of a Service, and how to turn that off. */
+/** Identifies the competing load balancer controller that writes the addresses of a Service, and how to disable it. */
 import type { KubeApi } from '../../kube/api.ts'
 import { pathOf, SERVICES } from '../../kube/resource.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import { fieldAt, listAt, textAt } from '../../lib/unchecked.ts'
 
-/** As the API server derives it from our User-Agent. */
+/** This controller's field manager name, which the API server derives from the User-Agent. */
 const OURS = 'metallb-controller'
 
 const CURES: readonly (readonly [manager: RegExp, cure: string])[] = [
@@ -16,14 +16,15 @@ const CURES: readonly (readonly [manager: RegExp, cure: string])[] = [
 ]
 const ANY_CURE = 'turn its load balancer for Services off, or give it a loadBalancerClass of its own'
 
-/** Half a sentence that says what to do about this field manager. */
+/** Returns a message fragment that explains how to disable the load balancer with the given field manager name. */
 export function cureFor(manager: string): string {
   return CURES.find(([pattern]) => pattern.test(manager))?.[1] ?? ANY_CURE
 }
 
 /**
- * Asks for the one Service, because managedFields are not kept in memory. It is a list, for which the controller has the
- * right. Throws KubeFault.
+ * Fetches the name of the competing field manager that last wrote a Service's addresses, or '' if there is none. A
+ * request is needed because managedFields are not cached; it is a list because RBAC does not grant `get`. Throws
+ * KubeError.
  */
 export async function findWriter(api: Pick<KubeApi, 'request'>, { metadata }: KubeObject): Promise<string> {
   const path = pathOf(SERVICES, { namespace: metadata.namespace })
@@ -32,7 +33,10 @@ export async function findWriter(api: Pick<KubeApi, 'request'>, { metadata }: Ku
   return writerOf(listAt(answer, 'items')[0])
 }
 
-/** The manager, other than ours, that was the last to write status.loadBalancer; '' if there is none. */
+/**
+ * Returns the field manager, other than this controller, that last wrote status.loadBalancer of the Service, or '' if
+ * there is none.
+ */
 export function writerOf(service: unknown): string {
   const others = listAt(service, 'metadata', 'managedFields').filter((entry) => {
     const writes = fieldAt(entry, 'fieldsV1', 'f:status', 'f:loadBalancer') !== undefined

@@ -30,7 +30,7 @@ function rig(counters = A) {
   return { api, statuses, status, settled }
 }
 
-test('counters are written once, and not again while they are the same', async () => {
+test('RateLimitedStatusWriter does not rewrite unchanged pool counters', async () => {
   const { api, status, settled } = rig()
   api.apply(pool('a', ['192.0.2.0/24']))
   for (let times = 3; times > 0; times--) {
@@ -43,7 +43,7 @@ test('counters are written once, and not again while they are the same', async (
   )
 })
 
-test('people read how much of each family is in use and free', async () => {
+test('RateLimitedStatusWriter writes human-readable used and free counts for each IP family', async () => {
   const { api, status, settled } = rig({ ...A, assignedIPv6: 2n, availableIPv6: 9_223_372_036_854_775_805n })
   api.apply(pool('a', ['192.0.2.0/24', '2001:db8::/32']))
   status.poke()
@@ -52,10 +52,10 @@ test('people read how much of each family is in use and free', async () => {
   assert.deepEqual([written?.['inUse'], written?.['free']], ['1 IPv4, 2 IPv6', '255 IPv4, many IPv6'])
 })
 
-test('a pool that is made anew while the configuration is held back gets the counters that its predecessor had', async () => {
+test('RateLimitedStatusWriter writes the counters of a pool that is recreated while the configuration is stale', async () => {
   const { api, status, settled } = rig()
   status.poke()
-  await settled() // deleted, but still in use
+  await settled() // The pool is deleted but still part of the configuration in use.
   api.apply(pool('a', ['192.0.2.0/24']))
   status.poke()
   await settled()
@@ -63,7 +63,7 @@ test('a pool that is made anew while the configuration is held back gets the cou
 })
 
 for (const end of ['drop', 'close'] as const) {
-  test(`after ${end} nothing is written, nor taken for written`, async () => {
+  test(`RateLimitedStatusWriter neither writes nor caches a status after ${end}()`, async () => {
     const { api, statuses, status, settled } = rig()
     api.apply(pool('a', ['192.0.2.0/24']))
     status[end]()

@@ -7,10 +7,13 @@ import type { Writer } from '../daemon/writer.ts'
 import type { SessionCount } from './sessions.ts'
 import type { Statuses } from './statuses.ts'
 
-/** At most one write per second and object: counters are for people, and each write wakes every watcher. */
+/**
+ * Minimum interval between status writes of one object. The counters are informational, and every write wakes all
+ * watchers.
+ */
 const INTERVAL_MS = 1000
 
-/** What the status of an object of the configuration should say. */
+/** The desired status fields of an IPAddressPool or BGPPeer. */
 export type PacedStatus = Readonly<{ kind: string; name: string; says: Readonly<Record<string, bigint | string>> }>
 
 export type PacedStatusesOptions = Readonly<{
@@ -21,7 +24,10 @@ export type PacedStatusesOptions = Readonly<{
   namespace: string
 }>
 
-/** Keeps the counters in the status of IPAddressPools and BGPPeers right; unchanged ones are not written again. */
+/**
+ * Writes the counters in the status of IPAddressPools and BGPPeers at most once per second, and skips unchanged
+ * statuses.
+ */
 export class PacedStatuses {
   readonly #options: PacedStatusesOptions
   #timer: Timer | null = null
@@ -32,7 +38,7 @@ export class PacedStatuses {
     this.#options = options
   }
 
-  /** Call it after a possible change; the counters are written soon. */
+  /** Schedules a rate-limited write after the counters may have changed. */
   poke(): void {
     if (this.#timer || this.#ended) return
     const { clock } = this.#options
@@ -40,7 +46,7 @@ export class PacedStatuses {
     this.#timer = clock.after(delayMs, () => this.#write())
   }
 
-  /** Writes pending counters immediately, then nothing more. */
+  /** Writes the pending counters immediately and stops. */
   close(): void {
     this.#ended = true
     if (!this.#timer) return
@@ -48,7 +54,7 @@ export class PacedStatuses {
     this.#write()
   }
 
-  /** Writes nothing more. */
+  /** Stops without writing the pending counters. */
   drop(): void {
     this.#ended = true
     this.#timer?.cancel()
@@ -65,15 +71,15 @@ export class PacedStatuses {
       statuses.set(kind, name, asRead)
       const status = mapped(says, jsonInteger)
       writer.status({ object: { kind, namespace, name }, status, annotations: {} }, ({ type }) => {
-        if (type === 'gone') statuses.unset(kind, name) // a new object of that name has no status yet
+        if (type === 'gone') statuses.unset(kind, name) // A recreated object of the same name has no status yet.
       })
     }
   }
 }
 
 /**
- * With the integers as doubles, it is what JSON.parse returns of a status. Beyond their precision, the assigned addresses
- * of a pool show each change.
+ * Returns the status fields with each bigint passed through `convert`. With Number, the result matches what JSON.parse
+ * returns for a stored status. A change that is lost to double precision still shows in the pool's assigned count.
  */
 function mapped(says: PacedStatus['says'], ofInteger: (value: bigint) => unknown): Readonly<Record<string, unknown>> {
   const entries = Object.entries(says)
@@ -81,8 +87,9 @@ function mapped(says: PacedStatus['says'], ofInteger: (value: bigint) => unknown
 }
 
 /**
- * The status of BGPPeers, for the column `Sessions` of `kubectl get`: `2/3` if two of three sessions are up. A BGPPeer of
- * which no node says anything gets none, because MetalLB's speakers never do; one that has a status then says `0/0`.
+ * Yields the status of each BGPPeer for the `Sessions` column of `kubectl get`, such as `2/3` if two of three sessions
+ * are up. A BGPPeer without session reports gets no status, because MetalLB's speakers never report; if it already has
+ * one, it is set to `0/0`.
  */
 export function* peerStatuses(
   peers: Iterable<string>,
@@ -97,10 +104,13 @@ export function* peerStatuses(
   }
 }
 
-/** No person needs an exact number of free addresses from here on. */
+/** Address counts from this value on are shown as "many". */
 const MANY = 1_000_000_000n
 
-/** The statuses of all pools. Only a pool that keeps addresses, or did so, has the column `Kept`. */
+/**
+ * Builds the statuses of all IPAddressPools. The count of retained addresses is included only for pools that retain
+ * addresses or once did.
+ */
 export function poolStatuses(ledger: Ledger, statuses: Pick<Statuses, 'get'>): readonly PacedStatus[] {
   return ledger
     .counters()
@@ -116,14 +126,20 @@ export function poolStatuses(ledger: Ledger, statuses: Pick<Statuses, 'get'>): r
     })
 }
 
-/** The status of an IPAddressPool: its counters, as numbers and as the columns of `kubectl get`. */
+/**
+ * Builds the status of an IPAddressPool, with its counters both as numbers and as text for the columns of `kubectl
+ * get`.
+ */
 export function poolStatus({ name, ...counters }: PoolCounters): PacedStatus {
   const { assignedIPv4, availableIPv4, assignedIPv6, availableIPv6 } = counters
   const numbers = { assignedIPv4, availableIPv4, assignedIPv6, availableIPv6 }
   return { kind: 'IPAddressPool', name, says: { ...numbers, ...textsOf(numbers) } }
 }
 
-/** `3` and `253`, or `3 IPv4, 1 IPv6` and `253 IPv4, many IPv6` if the pool has both. */
+/**
+ * Formats the used and free counts of a pool: `3` and `253`, or `3 IPv4, 1 IPv6` and `253 IPv4, many IPv6` for a
+ * dual-stack pool.
+ */
 function textsOf(pool: Omit<PoolCounters, 'name'>): Readonly<{ inUse: string; free: string }> {
   const families = [
     { name: 'IPv4', inUse: pool.assignedIPv4, free: pool.availableIPv4 },

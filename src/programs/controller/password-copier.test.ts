@@ -34,7 +34,7 @@ async function rig({ leads = true, objects = [] }: { leads?: boolean; objects?: 
   return { objects: objectsOf, api, clock, copier, lines, state, written }
 }
 
-test('the copy is made with the first peer that names a Secret, and not before', async () => {
+test('BgpPasswordCopier creates the password Secret only once a BGPPeer references a Secret', async () => {
   const { objects, clock, written } = await rig({ objects: [secret('a', 'x'), peer('open')] })
   assert.deepEqual(written(), [])
   objects.put(tor('a'))
@@ -42,7 +42,7 @@ test('the copy is made with the first peer that names a Secret, and not before',
   assert.deepEqual(written(), [['POST', { a: says('x') }]])
 })
 
-test('only what differs is written, on the version that is known', async () => {
+test('BgpPasswordCopier patches the Secret only on change, with the cached resourceVersion as precondition', async () => {
   const copy = core('Secret', PASSWORDS, { data: { a: says('x'), old: NONE } })
   const { objects, api, clock, written } = await rig({ objects: [copy, secret('a', 'x'), tor('a'), tor('old')] })
   assert.deepEqual(written(), [])
@@ -57,7 +57,7 @@ test('only what differs is written, on the version that is known', async () => {
   assert.deepEqual(written().at(-1), ['PATCH', { a: says('y'), old: null }])
 })
 
-test('a copy that somebody deletes is made again', async () => {
+test('BgpPasswordCopier recreates the password Secret when it is deleted', async () => {
   const copy = core('Secret', PASSWORDS, { data: { a: says('x') } })
   const { objects, clock, written } = await rig({ objects: [copy, secret('a', 'x'), tor('a')] })
   objects.delete('Secret', 'metallb-system', PASSWORDS)
@@ -65,7 +65,7 @@ test('a copy that somebody deletes is made again', async () => {
   assert.deepEqual(written(), [['POST', { a: says('x') }]])
 })
 
-test('who does not lead writes nothing, and looks when it does', async () => {
+test('BgpPasswordCopier writes nothing as a follower and catches up as the leader', async () => {
   const { state, clock, copier, written } = await rig({ leads: false, objects: [tor('a')] })
   assert.deepEqual(written(), [])
   state.leads = true
@@ -74,7 +74,7 @@ test('who does not lead writes nothing, and looks when it does', async () => {
   assert.deepEqual(written(), [['POST', { a: NONE }]])
 })
 
-test('a fault is said and tried again; another one’s write is not, as the watch tells of it', async () => {
+test('BgpPasswordCopier logs and retries a failed write, but leaves a write conflict to the watch', async () => {
   const { objects, api, clock, lines, written } = await rig({ objects: [] })
   api.answers.push(refused('unavailable'), refused('alreadyExists'))
   objects.put(tor('a'))

@@ -13,17 +13,17 @@ import { FaultLog } from '../daemon/fault-log.ts'
 
 export type CopierOptions = Readonly<{
   api: KubeApi
-  /** MetalLB's own namespace. */
+  /** The namespace in which MetalLB is installed. */
   namespace: string
-  /** Whether this controller leads; only the leader writes the copy. */
+  /** Returns whether this controller is the leader. Only the leader writes the password Secret. */
   mayWrite(): boolean
   clock: Clock
   log: Log
 }>
 
 /**
- * Passes the events of a source on, and keeps the copy of the passwords up to date with the Secrets that BGPPeers name
- * (model/password-copy.ts). Nothing is written as long as no BGPPeer names a Secret.
+ * Wraps an object source and copies the passwords that BGPPeers reference into one Secret for the speakers
+ * (model/password-copy.ts). Nothing is written until a BGPPeer references a Secret.
  */
 export class PasswordCopier implements ObjectSource {
   readonly #source: ObjectSource
@@ -31,7 +31,7 @@ export class PasswordCopier implements ObjectSource {
   readonly #peers = new Map<string, KubeObject>()
   readonly #secrets = new Map<string, KubeObject>()
   readonly #queue: WorkQueue
-  /** Before all objects have been read, a peer whose Secret has not arrived yet would lose its password. */
+  /** Whether the initial list is complete. Before that, a peer whose Secret has not arrived would lose its password. */
   #isComplete = false
 
   constructor(source: ObjectSource, options: CopierOptions) {
@@ -72,7 +72,7 @@ export class PasswordCopier implements ObjectSource {
     return this.#source.stop()
   }
 
-  /** Checks the copy. A new leader calls it, because it did not write the copy before. */
+  /** Schedules a reconcile of the password Secret. A new leader calls this because it skipped writes as a follower. */
   look(): void {
     if (this.#isComplete) this.#queue.add(PASSWORDS)
   }
@@ -108,7 +108,7 @@ export class PasswordCopier implements ObjectSource {
           : { method: 'POST', path: pathOf(SECRETS, { namespace }), body: fresh },
       )
     } catch (thrown) {
-      // The Secret has changed. The watch will deliver the new version, and then the copy is checked again.
+      // The Secret has changed. The watch will deliver the new version, which triggers another reconcile.
       if (!hasCode(thrown, 'conflict', 'alreadyExists', 'notFound')) throw thrown
     }
   }

@@ -12,7 +12,7 @@ import type { SessionCount } from './sessions.ts'
 const clock = { ...systemClock, after: (_delayMs: number, fire: () => void) => systemClock.after(0, fire) }
 const tor = (myASN = 64500) => metallb('BGPPeer', 'tor', { myASN, peerASN: 64501, peerAddress: '192.0.2.1' })
 
-/** What else is read of the speakers. */
+/** Stubs for the parts of the speaker status watch that these tests do not use. */
 const SILENT = {
   has: () => false,
   all: () => new Map(),
@@ -20,7 +20,7 @@ const SILENT = {
   lost: () => {},
 }
 
-/** A controller that has read its objects, and a way to change what speakers say of the sessions with `tor`. */
+/** Starts a controller and returns a function that changes the session counts reported for the BGPPeer `tor`. */
 async function rig({ standby = false } = {}) {
   const api = new MemoryObjects({ versioned: true })
   api.apply(pool('a', ['198.51.100.0/24']), tor())
@@ -35,7 +35,7 @@ async function rig({ standby = false } = {}) {
   const announcements = { hear, diagnose: async () => null }
   const controller = new Controller({ ...common, source: client, sink: client, standby, announcements })
   await controller.start()
-  /** Returns what is written to BGPPeers after the speakers said this. */
+  /** Reports the given session counts and returns the resulting BGPPeer status writes. */
   const written = async (said: Readonly<Record<string, SessionCount>>) => {
     counts = new Map(Object.entries(said))
     hooks?.onSessions()
@@ -47,11 +47,11 @@ async function rig({ standby = false } = {}) {
   return { api, controller, written }
 }
 
-test('the leader writes how many sessions of a BGPPeer are up, when that changes', async () => {
+test("Controller writes the number of established sessions to a BGPPeer's status when it changes", async () => {
   const { api, controller, written } = await rig()
   const before = controller.view.configuration.model
   for (const [said, writes] of [
-    [{}, []], // as with MetalLB's speakers
+    [{}, []], // MetalLB's speakers report no sessions.
     [{ tor: { up: 0, wanted: 3 }, deleted: { up: 0, wanted: 3 } }, ['tor 0/3']],
     [{ tor: { up: 0, wanted: 3 } }, []],
     [{ tor: { up: 2, wanted: 3 } }, ['tor 2/3']],
@@ -60,14 +60,14 @@ test('the leader writes how many sessions of a BGPPeer are up, when that changes
   ] as const) {
     assert.deepEqual(await written(said), writes)
   }
-  assert.equal(controller.view.configuration.model, before, 'a status alone does not make it read its configuration')
+  assert.equal(controller.view.configuration.model, before, 'a status change alone must not reload the configuration')
   api.apply(tor(64502))
   assert.deepEqual(await written({}), [])
   assert.notEqual(controller.view.configuration.model, before)
   await controller.stop()
 })
 
-test('a BGPPeer that already says so is not written by the next leader, nor by one that follows', async () => {
+test('Controller does not write a BGPPeer status as a follower or when it is already up to date', async () => {
   const { api, controller, written } = await rig({ standby: true })
   const said = { tor: { up: 1, wanted: 1 } }
   api.put({ ...tor(), status: { sessions: '1/1' } })

@@ -38,7 +38,7 @@ async function planned(...objects: readonly KubeObject[]): Promise<readonly unkn
 const common = { prefix: '192.0.2.0/32', origin: 'igp', med: null, communities: ['no-export'], largeCommunities: [] }
 const web = { ...common, service: 'default/web' }
 
-test('to an external and an internal peer, from every node, with its own address where that is known', async () => {
+test('listPlannedRoutes lists routes from every node to eBGP and iBGP peers, with the next hop if known', async () => {
   const internal = peer('rr', { peerASN: 64_500, peerAddress: '192.0.2.253', sourceAddress: '10.9.9.9' })
   const routes = await planned(...ROUTED, peer('tor'), internal, service('web'))
   const toRr = { ...web, peer: 'rr', asPath: '', nextHops: ['10.9.9.9'], localPref: 200 }
@@ -51,7 +51,7 @@ test('to an external and an internal peer, from every node, with its own address
   ])
 })
 
-test('only from nodes that have the session, with the AS that the peer sees', async () => {
+test('listPlannedRoutes lists only nodes that the peer selects, and uses localASN in the AS path', async () => {
   const tor = peer('tor', { nodeSelectors: [host('iris2')], localASN: 64_999 })
   const routes = await planned(...ROUTED, tor, service('web', 'Local'), service('internal'))
   assert.deepEqual(
@@ -60,7 +60,7 @@ test('only from nodes that have the session, with the AS that the peer sees', as
   )
 })
 
-test('not from a node that leaves, as others stay', async () => {
+test('listPlannedRoutes omits a node that is being deleted while other nodes remain', async () => {
   const leaving = { ...node('iris1'), spec: { taints: [{ key: 'ToBeDeletedByClusterAutoscaler' }] } }
   const routes = await planned(...ROUTED, leaving, peer('tor'), service('web', 'Local'))
   assert.deepEqual(
@@ -69,7 +69,7 @@ test('not from a node that leaves, as others stay', async () => {
   )
 })
 
-test('nothing without peers, without addresses, and for Services of other types', async () => {
+test('listPlannedRoutes returns nothing without peers, without addresses, or for non-LoadBalancer Services', async () => {
   assert.deepEqual(await planned(...ROUTED, service('web')), [])
   assert.deepEqual(await planned(...ROUTED.slice(1), peer('tor'), service('web')), [])
   const plain = core('Service', 'plain', { spec: { ports: [{ port: 80 }] } }, { namespace: 'default' })

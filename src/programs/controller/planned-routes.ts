@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Routes that each node should announce, as far as the controller knows. It does not watch endpoints, so each Service
- * counts as having an endpoint on every node. Only speakers know which routes were sent.
+ * Computes the BGP routes that each node should announce, as far as the controller can determine. It does not watch
+ * endpoints, so it assumes that every Service has an endpoint on every node. Only speakers know which routes were
+ * actually sent.
  */
 import type { Route } from '../../bgp/route.ts'
 import { formatIp } from '../../lib/ip.ts'
@@ -15,7 +16,10 @@ import { type PeerRoute, planBgp } from '../../plan/bgp.ts'
 import { communityText } from '../daemon/bgp-words.ts'
 import type { ControllerView } from './controller.ts'
 
-/** Yields routes, Service by Service; none without a configuration. Does not merge those of one prefix. */
+/**
+ * Yields the planned BGP routes of each Service and node, or none without a valid configuration. Routes for the same
+ * prefix are not merged.
+ */
 export function* plannedRoutes({
   configuration,
   services,
@@ -33,7 +37,7 @@ function* routesOf(service: Service, model: Model): Generator<Fields> {
     ignoreExcludeLabel: ignoresExcludeLabel(null, model.nodes),
     drained: drainedNodes(model.nodes),
   }
-  // With policy Cluster an endpoint on any node is enough, so one is given.
+  // With policy Cluster, a single endpoint on any node is enough.
   const served: Service = { ...service, externalTrafficPolicy: 'Cluster' }
   const endpoints = [{ nodeName: null, canServe: true, addresses: 1 }]
   for (const node of model.nodes.values()) {
@@ -59,7 +63,10 @@ function routeFields({ peer: name, route }: PeerRoute, node: Node, { peers }: Mo
   }
 }
 
-/** The source address of the session, or an address of the Node. A speaker uses the address that the peer can reach. */
+/**
+ * Returns the likely next hop: the session's source address, or else an address of the Node. The speaker itself uses
+ * the address that the peer can reach.
+ */
 function nextHops({ sourceAddress }: Peer, { addresses }: Node, family: Route['prefix']['family']): readonly string[] {
   const known = [...(sourceAddress ? [sourceAddress] : []), ...addresses].find((ip) => ip.family === family)
   return known ? [formatIp(known)] : []

@@ -46,7 +46,7 @@ for (const { name, speakers = [SPEAKER], initial = [], now, waits } of CASES) {
   })
 }
 
-test('ProbeWaiter stops waiting after less than a second, however often the pool changes meanwhile', async () => {
+test('ProbeWaiter stops waiting within a second, even if the pool changes again meanwhile', async () => {
   const { clock, timeouts, update } = createWaiter([SPEAKER], [])
   assert.ok(MAX_PROBE_WAIT_MS < 1000)
   update([LAN])

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tracks the new pools whose first free addresses a speaker is about to probe, so that a pool which is applied together
- * with its Services does not give out the addresses of live hosts. A pool is awaited only if a live speaker has reported that
- * it probes the pool's network.
+ * Delays allocation from a new pool until a speaker has probed its first free addresses, so that a pool that is applied
+ * together with its Services does not allocate the addresses of live hosts. The controller waits only if a live speaker
+ * reports that it probes the pool's network.
  */
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { parseCidr } from '../../lib/prefix.ts'
@@ -11,25 +11,32 @@ import { identifyPool } from '../../model/network.ts'
 import { isInNetwork, type Pool } from '../../model/pool.ts'
 import type { ProbeProgress } from './known-networks.ts'
 
-/** Leaves time to write the address, so that a Service has it within a second. */
+/**
+ * Maximum wait for the probes of a new pool. It leaves time for the status write, so that a Service gets its address
+ * within a second.
+ */
 export const MAX_PROBE_WAIT_MS = 900
 
 export type ProbeWaiterOptions = Readonly<{
   clock: Clock
   listProbeProgress(): readonly ProbeProgress[]
-  /** Called when the wait for a pool has timed out, so that `update` would return something else. */
+  /** Called when the wait for a pool times out, which changes the result of `update`. */
   onTimeout(): void
 }>
 
 type Candidate = Readonly<{ pool: Pool; id: string; isAdvertised: boolean }>
 
+/**
+ * Tracks the new pools from which allocation is delayed until speakers have probed their free addresses with ARP or
+ * NDP.
+ */
 export class ProbeWaiter {
   readonly #options: ProbeWaiterOptions
-  /** Undefined before the first update. */
+  /** The configuration passed to the last `update`; undefined before the first call. */
   #model: Model | null | undefined
-  /** By name: the pools that are announced on Layer 2, or may be in a moment. */
+  /** The pools that are announced on Layer 2 or may be shortly, keyed by name. */
   #candidates: ReadonlyMap<string, Candidate> = new Map()
-  /** By the name of a new or changed pool. A further change does not extend the wait. */
+  /** Wait timers of new or changed pools, keyed by name. A further change does not extend the wait. */
   readonly #timers = new Map<string, Timer>()
 
   constructor(options: ProbeWaiterOptions) {
@@ -37,8 +44,8 @@ export class ProbeWaiter {
   }
 
   /**
-   * Takes the configuration in use, and returns the names of the pools to wait for. The pools of the first call are not
-   * new, so neither a restart nor a change of the leader delays an allocation.
+   * Sets the configuration in use and returns the names of the pools to wait for. Pools in the first call are not
+   * treated as new, so neither a restart nor a leader change delays allocation.
    */
   update(model: Model | null): ReadonlySet<string> {
     if (model !== this.#model) this.#configure(model)
@@ -70,7 +77,10 @@ export class ProbeWaiter {
   }
 }
 
-/** A pool without any advertisement counts, too: `kubectl apply` creates the L2Advertisement a moment after the pool. */
+/**
+ * Returns the pools that may be announced on Layer 2. This includes pools without any advertisement, because `kubectl
+ * apply` creates the L2Advertisement just after the pool.
+ */
 function listCandidates({ pools, l2ByPool, bgpByPool }: Model): readonly Candidate[] {
   return pools.flatMap((pool) => {
     const isAdvertised = (l2ByPool.get(pool.name) ?? []).length > 0
@@ -79,7 +89,7 @@ function listCandidates({ pools, l2ByPool, bgpByPool }: Model): readonly Candida
   })
 }
 
-/** Whether the pool is in a probed network for which no speaker has reported the pool yet. */
+/** Returns whether the pool is in a probed network in which no speaker has finished probing it yet. */
 function isProbeExpected(candidate: Candidate | undefined, speakers: readonly ProbeProgress[]): boolean {
   if (!candidate) return false
   const pending = new Set(speakers.flatMap(({ probedNetworks }) => probedNetworks))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Controllers that follow each other, on objects in memory and on a directory: what one has noted, the next one knows. */
+/**
+ * Tests that reservations and retained addresses survive controller restarts, both with an API server and with a
+ * manifest directory.
+ */
 import assert from 'node:assert/strict'
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -31,7 +34,7 @@ const reservation = (name: string, spec: object, where = namespace): KubeObject 
   return { apiVersion: 'ipam.metallb.io/v1alpha1', kind: 'AddressReservation', metadata: metadata(name, where), spec }
 }
 
-/** Runs a controller, lets it settle after each step, and returns what the Services hold. */
+/** Runs a controller, waits until it is idle after each step, and returns the addresses of each Service. */
 async function run(client: ObjectSource & ObjectSink, ...steps: readonly ((controller: Controller) => unknown)[]) {
   const controller = new Controller({
     source: client,
@@ -56,7 +59,7 @@ async function run(client: ObjectSource & ObjectSink, ...steps: readonly ((contr
 const statusOf = (api: MemoryObjects, key: string) => fieldsOf(api.objects.get(key)?.['status'])
 const NOTE = 'AddressReservation/metallb-system/service.shop.web'
 
-test('a Service that is deleted while no controller runs gets its address back, and the pool counts the address', async () => {
+test('ReservationReconciler retains the address of a Service deleted while no controller runs, and counts it in the pool status', async () => {
   const api = new MemoryObjects({ versioned: true })
   api.apply(KEEPING, service('web'))
   await run(api.open())
@@ -71,10 +74,10 @@ test('a Service that is deleted while no controller runs gets its address back, 
   assert.deepEqual(await run(api.open()), { other: '192.0.2.2', web: '192.0.2.1' })
   const written = api.statusWrites.length
   await run(api.open())
-  assert.equal(api.statusWrites.length, written, 'a restart writes nothing')
+  assert.equal(api.statusWrites.length, written, 'a restart must not write anything')
 })
 
-test('who deletes the note frees the address', async () => {
+test('ReservationReconciler releases a retained address when its retention record is deleted', async () => {
   const api = new MemoryObjects({ versioned: true })
   api.apply(KEEPING, service('web'))
   const held = await run(
@@ -86,7 +89,7 @@ test('who deletes the note frees the address', async () => {
   assert.deepEqual([held, api.objects.has(NOTE)], [{ other: '192.0.2.1' }, false])
 })
 
-test('notes are stored when their CRD arrives late', async () => {
+test('ReservationReconciler stores retention records once their CRD is installed', async () => {
   const api = new MemoryObjects({ versioned: true })
   const client = api.open()
   let isDefined = false
@@ -105,7 +108,7 @@ test('notes are stored when their CRD arrives late', async () => {
   assert.deepEqual([statusOf(api, NOTE.replace('web', 'a'))['state'], statusOf(api, NOTE)['state']], ['InUse', 'Kept'])
 })
 
-test('a pool comes back under another name and another leader; only meanwhile are there notes', async () => {
+test('ReservationReconciler restores addresses when a pool is recreated under another name, then deletes the retention records', async () => {
   const api = new MemoryObjects({ versioned: true })
   const notes = () =>
     api.objects
@@ -121,7 +124,7 @@ test('a pool comes back under another name and another leader; only meanwhile ar
   assert.equal(notes(), 0)
 })
 
-test('a reservation says who has it since when, and has a Warning when its pool vanishes', async () => {
+test('ReservationReconciler writes the user of a reservation to its status and records a Warning when its pool is deleted', async () => {
   const api = new MemoryObjects({ versioned: true })
   api.apply(KEEPING, reservation('door', { pool: 'p', service: 'shop/web' }), service('a'), service('web'))
   assert.deepEqual(await run(api.open()), { a: '192.0.2.2', web: '192.0.2.1' })
@@ -134,7 +137,7 @@ test('a reservation says who has it since when, and has a Warning when its pool 
   assert.deepEqual(events, ['there is no pool "p"; create the pool, or change spec.pool'])
 })
 
-test('a directory keeps notes and chosen addresses over a restart', async () => {
+test('ReservationReconciler persists retention records and reserved addresses across restarts in a manifest directory', async () => {
   const dir = scratchDirectory('promises')
   const put = (object: KubeObject) => writeFileSync(join(dir, `${object.metadata.name}.json`), JSON.stringify(object))
   const open = () => openDirectory(dir, { namespace, log, role: 'controller' })
@@ -154,7 +157,7 @@ test('a directory keeps notes and chosen addresses over a restart', async () => 
   assert.deepEqual(readdirSync(join(dir, '.status/addressreservations')), ['metallb-system.door.json'])
 })
 
-test('openDirectory: a speaker reads retained addresses, and those that the controller chose for a reservation', async () => {
+test('a speaker on a manifest directory reads the retained and reserved addresses that the controller wrote', async () => {
   const dir = scratchDirectory('promises')
   for (const object of [KEEPING, service('web'), reservation('door', { pool: 'p' })])
     writeFileSync(join(dir, `${object.metadata.name}.json`), JSON.stringify(object))
@@ -190,7 +193,7 @@ const JUDGED: readonly (readonly [KubeObject, RegExp])[] = [
   [reservation('a', { addresses: ['192.0.2.9'] }), /^AddressReservation.*192.0.2.9 is in AddressReservation door, too/],
 ]
 
-test('the webhook refuses a reservation that is wrong by itself, and warns of one that does not fit the others', async () => {
+test('validateReservation denies an invalid AddressReservation and warns about one that conflicts with other objects', async () => {
   const api = new MemoryObjects({ versioned: true })
   api.apply(KEEPING, reservation('door', { addresses: ['192.0.2.9'] }))
   await run(api.open(), ({ view }) => {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The leader's part of AddressReservations: hands them to the allocator, and stores what it notes. During a term the allocator
- * is right, and the objects follow it. They have a writer of their own, so that no Service waits for them.
+ * Reconciles AddressReservations on the leader: it passes them to the allocator and persists the allocator's retention
+ * records. During a leadership term, the allocator is the source of truth and the objects follow it. A separate write
+ * queue keeps these writes from delaying Services.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Allocator } from '../../ipam/allocator.ts'
@@ -22,29 +23,39 @@ export type PromiseWriterOptions = Readonly<{
   log: Log
   clock: Clock
   namespace: string
-  /** There is work to do. */
+  /** Schedules a sync of the controller. */
   poke(): void
 }>
 
-/** The end of a kept address is looked for at most every second, and at least every hour: the clock may be set. */
+/**
+ * Bounds of the delay before checking for expired retained addresses. The upper bound allows for changes of the system
+ * clock.
+ */
 const LOOK_MS = { least: 1000, most: 3_600_000 }
-/** A smaller difference between the wall clock and the monotonic clock is not logged. */
+/** Smallest jump of the wall clock, relative to the monotonic clock, that is logged. */
 const MIN_CLOCK_JUMP_MS = 60_000
-/** While the CRD is missing, one note is tried again after this time. */
+/** Interval at which one retention record is retried while the AddressReservation CRD is missing. */
 const RETRY_MS = 10_000
 
+/**
+ * Keeps AddressReservation objects and the allocator's reservations and retention records in sync while this replica is
+ * the leader.
+ */
 export class PromiseWriter {
   readonly #options: PromiseWriterOptions
   readonly #allocator: Allocator<ServiceEntry>
   readonly #writer: Writer
   readonly #beganMs: number
-  /** Statuses that are not written yet, by name. */
+  /** Statuses whose write is pending, keyed by AddressReservation name. */
   readonly #pending = new Map<string, Fields>()
-  /** Services whose note this term deletes. Any other deletion is by somebody who wants the address to be free. */
+  /**
+   * Services whose retention record this leader is deleting. Any other deletion is a user's request to release the
+   * address.
+   */
   readonly #deleting = new Set<string>()
-  /** Services whose note was not stored, because the CRD is missing. */
+  /** Services whose retention record could not be stored because the CRD is missing. */
   readonly #unstored = new Set<string>()
-  /** The wall clock minus the monotonic clock, when they were last read. */
+  /** The wall clock minus the monotonic clock at the last reading. */
   #clockOffsetMs: number
   #retry: Timer | null = null
   #timer: Timer | null = null
@@ -65,7 +76,7 @@ export class PromiseWriter {
     for (const service of promises.notes.keys()) allocator.notes.changed.add(service)
   }
 
-  /** Takes a change of an object. */
+  /** Handles a change of an AddressReservation or retention record. */
   take(change: PromiseChange): void {
     const { promises, services } = this.#options
     const { notes, reservations, ledger } = this.#allocator
@@ -79,20 +90,20 @@ export class PromiseWriter {
       notes.release(service, 'its AddressReservation was deleted')
       if (services.get(service)) this.#allocator.touch(service)
     }
-    // The objects could not be read when the term began, or they come from a backup.
+    // A record older than this term was unreadable when the term began, or was restored from a backup.
     if (type === 'created' && note && note.sinceMs < this.#beganMs && !ledger.promises.noteOf(service))
       this.#load([note])
     notes.changed.add(service)
   }
 
-  /** The status of this Service was written, which may complete a move. */
+  /** Handles a successful status write of a Service, which may complete an address move. */
   onServiceWritten(key: string): void {
     const { reservations } = this.#allocator
     reservations.onServiceStored(key)
     if (reservations.changed.size > 0) this.#options.poke()
   }
 
-  /** Tells the allocator the time. Call it before the allocator is told anything else. */
+  /** Passes the current time to the allocator and logs clock jumps. Call this before any other allocator update. */
   advance(): void {
     const { clock, log } = this.#options
     const [wallMs, monotonicMs] = [clock.wallMs(), clock.monotonicMs()]
@@ -105,7 +116,7 @@ export class PromiseWriter {
     this.#allocator.notes.advance(wallMs, monotonicMs)
   }
 
-  /** Writes what has changed; may be interrupted at each yield. */
+  /** Writes the changed retention records and reservation statuses. May be interrupted at each yield. */
   *write(): Generator<void> {
     const { notes, reservations } = this.#allocator
     for (const service of notes.changed) {
@@ -122,7 +133,7 @@ export class PromiseWriter {
     this.#retryLater()
   }
 
-  /** Resolves when all is written. */
+  /** Resolves when all pending writes have completed. */
   flushed(): Promise<void> {
     return this.#writer.flushed()
   }
@@ -151,7 +162,7 @@ export class PromiseWriter {
     const stored = promises.notes.get(service)
     this.#unstored.delete(service)
     if (!note && stored === undefined) {
-      // If a write is under way, its event leads here again.
+      // If a write is in flight, its watch event triggers this function again.
       this.#pending.delete(name)
       return this.#writer.forget({ kind: RESERVATION, namespace, name })
     }
@@ -205,7 +216,7 @@ export class PromiseWriter {
     log.warn('a restart will forget who had which address: apply the CRD addressreservations.ipam.metallb.io')
   }
 
-  /** If that note is stored, all others follow. */
+  /** Schedules a retry of one unstored retention record. If it succeeds, all others are retried. */
   #retryLater(): void {
     if (this.#unstored.size === 0) return
     this.#retry ??= this.#options.clock.after(RETRY_MS, () => {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A controller that starts while an object has an error. */
+/** Tests a controller that starts while the configuration is invalid. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { core, NAMESPACE, node, peer, pool } from '../../../test/model/objects.ts'
@@ -52,7 +52,7 @@ function rig(...objects: KubeObject[]) {
   return { api, controller, kept, stateOf, answer: answer.resolve }
 }
 
-test('pools with an error: it decides nothing until it knows what was valid before, and goes on with that', async () => {
+test('Controller with invalid pools waits for the last known good configuration and then allocates from it', async () => {
   const { api, controller, kept, stateOf, answer } = rig(LAN, CLASH, service('web'))
   supervise('starting', controller.start())
   const leading = controller.lead()
@@ -70,7 +70,7 @@ test('pools with an error: it decides nothing until it knows what was valid befo
   await controller.stop()
 })
 
-test('pools with an error, and nothing is known from before: who waits is told what is in the way', async () => {
+test('Controller with invalid pools and no stored configuration reports notConfigured to pending Services', async () => {
   const { controller, stateOf, answer } = rig(LAN, CLASH, service('web'))
   answer(null)
   await controller.start()
@@ -80,7 +80,7 @@ test('pools with an error, and nothing is known from before: who waits is told w
   await controller.stop()
 })
 
-test('an error in a BGPPeer is nothing to somebody who gives addresses; what is known of BGP is kept', async () => {
+test('Controller keeps allocating despite an invalid BGPPeer and preserves the last known good BGP configuration', async () => {
   const { api, controller, kept, stateOf, answer } = rig(node('n1'), LAN, ODD, service('web'))
   answer(validOf(node('n1'), LAN, peer('odd', { peerPort: 1179 })))
   await controller.start()

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Whatever the reason for which a Service gets no address: it has an event that says so. */
+/** Tests that every allocation failure reason produces a Warning event on the Service. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MemoryObjects } from '../../../test/sim/memory-objects.ts'
@@ -40,10 +40,10 @@ function promise(name: string, sections: object): KubeObject {
 const kept = { addresses: ['192.0.2.1'], state: 'InUse', since: '2026-01-01T00:00:00Z', keepSeconds: 60 }
 const binder = service('web')
 
-/** Comes after the others, and has an error. */
+/** A pool that is applied after the others and is invalid because it overlaps them. */
 const overlapping = pool('late', ['192.0.2.0/30'])
 
-/** The Service `web` is refused among these objects. */
+/** For each error code, the objects that make allocation fail for the Service `web`. */
 const SCENES: Readonly<Record<RefusalCode, readonly KubeObject[]>> = {
   notConfigured: [pool('bad', []), service('web')],
   noPools: [service('web')],
@@ -90,7 +90,7 @@ const SCENES: Readonly<Record<RefusalCode, readonly KubeObject[]>> = {
 }
 
 for (const code of REFUSAL_CODES) {
-  test(`a Service that is refused because of ${code} has a Warning that says why`, async () => {
+  test(`Controller sets the condition and records one Warning event when allocation fails with ${code}`, async () => {
     const api = new MemoryObjects()
     api.apply(...SCENES[code])
     const client = api.open()

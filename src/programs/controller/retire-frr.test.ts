@@ -12,7 +12,7 @@ const NODES = ['a', 'b', 'c']
 const fault = (status: number, code: 'notFound' | 'unavailable') =>
   new KubeFault({ code, status, retryAfterMs: null }, `answer ${status}`)
 
-/** A cluster whose DaemonSet controller deletes at once what was excluded. */
+/** A fake API server whose DaemonSet controller immediately deletes the Pods of excluded nodes. */
 class Cluster implements KubeApi {
   readonly done: string[] = []
   daemonSet: object | null
@@ -37,7 +37,7 @@ class Cluster implements KubeApi {
     const excluded = excludedFrom(this.daemonSet)
     const items = NODES.flatMap((nodeName) => {
       const status = { conditions: [{ type: 'Ready', status: 'True' }] }
-      // The Pods of MetalLB's manifests have another label than those of its chart.
+      // MetalLB's manifests and its Helm chart label the speaker Pods differently.
       const labels = nodeName === 'b' ? { component: 'speaker' } : { 'app.kubernetes.io/component': 'speaker' }
       const frr = { metadata: { name: `frr-${nodeName}`, ownerReferences: [{ uid: 'u' }] }, spec: { nodeName } }
       const speaker = { metadata: { name: nodeName, labels }, spec: { nodeName }, status }
@@ -56,7 +56,10 @@ function start(api: Cluster, hasPeers = true) {
   return { clock, lines, ended, over: retireFrr(options, ended.signal) }
 }
 
-/** MetalLB's speakers wrote a configuration for each node, by which its next FRR would begin before they are back. */
+/**
+ * The final requests. They include each node's FRRConfiguration, which would otherwise start FRR too early after a
+ * rollback.
+ */
 const THE_END = [
   'DELETE frr-k8s-validating-webhook-configuration',
   ...NODES.map((node) => `DELETE metallb-${node}`),
@@ -64,7 +67,7 @@ const THE_END = [
   `DELETE ${NAME}`,
 ]
 
-test('one node after the other, with time for the sessions of each, and then the rest of it', async () => {
+test('removeLegacyFrr excludes one node at a time, waits for its sessions, and then deletes the FRR resources', async () => {
   const api = new Cluster()
   const { clock, over, lines } = start(api)
   await clock.advance(9500)
@@ -77,7 +80,7 @@ test('one node after the other, with time for the sessions of each, and then the
   assert.match(lines.at(-1) ?? '', /all have left/)
 })
 
-test('without BGPPeers nothing is waited for', async () => {
+test('removeLegacyFrr does not wait between nodes if there are no BGPPeers', async () => {
   const api = new Cluster()
   const { clock, over } = start(api, false)
   await clock.advance(5000)
@@ -85,13 +88,13 @@ test('without BGPPeers nothing is waited for', async () => {
   assert.equal(api.daemonSet, null)
 })
 
-test('a DaemonSet that our chart does not mark stays: it belongs to a MetalLB that has come back', async () => {
+test('removeLegacyFrr leaves a DaemonSet without the retired-by annotation alone', async () => {
   const api = new Cluster({})
   await start(api).over
   assert.deepEqual(api.done, [])
 })
 
-test('a fault is logged and tried again; another leader goes on where this one ends', async () => {
+test('removeLegacyFrr logs and retries API errors, and resumes under the next leader', async () => {
   const api = new Cluster()
   api.isAway = true
   const first = start(api)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Takes MetalLB's FRR off the nodes, one after the other, as old-frr.ts decides, and then deletes its DaemonSet. */
+/** Removes MetalLB's FRR from the nodes one at a time, as planned by frr-plan.ts, and then deletes its DaemonSet. */
 import { hasCode, type KubeApi, KubeFault, MERGE_PATCH, orNull } from '../../kube/api.ts'
 import { listAll } from '../../kube/list.ts'
 import { DAEMON_SETS, DEPLOYMENTS, PODS, pathOf, resourceOf } from '../../kube/resource.ts'
@@ -14,29 +14,42 @@ import { WEBHOOK_CONFIGURATIONS } from './webhooks/injection.ts'
 export type RetireFrrOptions = Readonly<{
   api: KubeApi
   namespace: string
-  /** Name of the DaemonSet. */
+  /** Name of MetalLB's FRR DaemonSet. */
   name: string
-  /** Whether there are BGPPeers. Without them no session has to come up. */
+  /** Returns whether any BGPPeer exists. Without peers, there are no sessions to wait for. */
   hasPeers(): boolean
   clock: Clock
   log: Log
 }>
 
-/** Our chart sets it. The way back to MetalLB's chart removes it, and then the DaemonSet is none of our business. */
+/**
+ * Annotation by which the metallb-ts chart marks the FRR DaemonSet for removal. A rollback to MetalLB's chart removes
+ * it, and the DaemonSet is then left alone.
+ */
 const MARK = 'metallb.io/retired-by'
 const LOOK_MS = 1000
 const AFTER_FAULT_MS = 5000
-/** A speaker dials within a second after FRR has ended. If the router refuses at first, it retries within this time. */
+/**
+ * Time allowed for a speaker to establish its BGP sessions. It connects within a second after FRR has exited, and
+ * retries within this time if the router refuses at first.
+ */
 const SESSION_MS = 10_000
-/** Its service is gone with the DaemonSet's companion, and then it refuses every change of an FRRConfiguration. */
+/**
+ * The frr-k8s webhook configuration. It must be deleted with its backing Deployment, or it would block every change to
+ * an FRRConfiguration.
+ */
 const WEBHOOKS = 'frr-k8s-validating-webhook-configuration'
 /**
- * MetalLB's speakers write one for each node, `metallb-NODE`. If it stayed, the FRR of a MetalLB that comes back would
- * begin before the speaker of its node is replaced. The router would refuse it, and FRR tries again after two minutes.
+ * MetalLB's speakers write one FRRConfiguration per node, named `metallb-NODE`. If it remained, FRR would start before
+ * the node's speaker is replaced after a rollback to MetalLB. The router would refuse the session, and FRR only retries
+ * after two minutes.
  */
 const FRR_CONFIGURATIONS = resourceOf('frrk8s.metallb.io/v1beta1', 'frrconfigurations', 'FRRConfiguration')
 
-/** Resolves when the DaemonSet is gone, is not ours to retire, or `ended` aborts, because another controller leads. */
+/**
+ * Removes MetalLB's FRR node by node. Resolves when the DaemonSet is deleted or not marked for removal, or when
+ * `signal` aborts because leadership was lost.
+ */
 export async function retireFrr(options: RetireFrrOptions, ended: AbortSignal): Promise<void> {
   const { clock, log, name } = options
   let excludedAtMs = clock.monotonicMs()
@@ -105,7 +118,7 @@ function isLeaving(pod: unknown): boolean {
   return fieldAt(pod, 'metadata', 'deletionTimestamp') !== undefined
 }
 
-/** A DaemonSet that somebody has changed meanwhile is looked at again. */
+/** Patches the FRR DaemonSet. A conflict is ignored, because the next poll reads the new version. */
 async function exclude({ api, namespace, name }: RetireFrrOptions, body: object, signal: AbortSignal): Promise<void> {
   const path = pathOf(DAEMON_SETS, { namespace, name })
   try {
@@ -115,7 +128,10 @@ async function exclude({ api, namespace, name }: RetireFrrOptions, body: object,
   }
 }
 
-/** The DaemonSet goes last: as long as it exists, this is tried again. One that has changed stays for another look. */
+/**
+ * Deletes the frr-k8s resources. The DaemonSet is deleted last, so that a failure is retried while it exists, and only
+ * if it is unchanged.
+ */
 async function remove(
   { api, namespace, name }: RetireFrrOptions,
   daemonSet: unknown,

@@ -35,18 +35,18 @@ const LEFT = [
   `${KEY} False otherLoadBalancer: k3s ${WORDS}; start the servers of k3s with --disable=servicelb`,
 ]
 
-/** `c`: somebody corrects us; a number: so many seconds pass. */
+/** In the steps of a case, `c` is an overwrite by another writer and a number is a pause in seconds. */
 const STORIES: readonly (readonly [name: string, story: readonly ('c' | number)[], happened: readonly string[]])[] = [
-  ['two corrections are answered', ['c', 'c', 1000], []],
-  ['the third one is not', ['c', 'c', 'c', 2], LEFT],
-  ['however slowly they come', ['c', 3600, 'c', 3600, 'c', 2], LEFT],
-  ['but somebody who does it by hand now and then is no load balancer', ['c', 7200, 'c', 7200, 'c', 2], []],
-  ['while it is left alone, further changes say nothing new', ['c', 'c', 'c', 'c', 'c', 2, 'c', 2], LEFT],
-  ['after five minutes it is tried again', ['c', 'c', 'c', 302], [...LEFT, `${KEY} again`]],
-  ['one more correction is enough then', ['c', 'c', 'c', 302, 'c', 2], [...LEFT, `${KEY} again`, ...LEFT]],
+  ['keeps reconciling after two overwrites', ['c', 'c', 1000], []],
+  ['yields the Service after the third overwrite', ['c', 'c', 'c', 2], LEFT],
+  ['counts overwrites that are up to an hour apart', ['c', 3600, 'c', 3600, 'c', 2], LEFT],
+  ['ignores occasional manual edits', ['c', 7200, 'c', 7200, 'c', 2], []],
+  ['does not report further overwrites while the Service is yielded', ['c', 'c', 'c', 'c', 'c', 2, 'c', 2], LEFT],
+  ['retries the Service after five minutes', ['c', 'c', 'c', 302], [...LEFT, `${KEY} again`]],
+  ['yields again after one more overwrite', ['c', 'c', 'c', 302, 'c', 2], [...LEFT, `${KEY} again`, ...LEFT]],
 ]
 for (const [name, story, expected] of STORIES) {
-  test(`another load balancer: ${name}`, async () => {
+  test(`CompetingControllerGuard ${name}`, async () => {
     const { clock, rivals, happened } = rig()
     for (const step of story) {
       if (step === 'c') rivals.corrected(KEY, SERVICE)
@@ -56,7 +56,7 @@ for (const [name, story, expected] of STORIES) {
   })
 }
 
-test('a Service that is gone leaves nothing behind, nor does the end of a term', async () => {
+test('CompetingControllerGuard cancels its timers when a Service is deleted or the guard is closed', async () => {
   for (const end of ['forget', 'close'] as const) {
     const { clock, rivals, happened } = rig()
     for (let times = 0; times < 3; times++) rivals.corrected(KEY, SERVICE)
@@ -70,7 +70,7 @@ test('a Service that is gone leaves nothing behind, nor does the end of a term',
 
 const failToFind = () => Promise.reject(new Fault({ code: 'unavailable' }, 'away'))
 
-test('a thousand Services that are left together cost one question, and none is too many', async () => {
+test('CompetingControllerGuard does one lookup for 1,000 Services yielded together and tolerates its failure', async () => {
   const { clock, rivals, happened, questions } = rig(failToFind)
   for (let index = 0; index < 3000; index++) rivals.corrected(`default/${index % 1000}`, SERVICE)
   await clock.advance(2000)

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Other programs that give our Services addresses, such as the ServiceLB of k3s and the LB IPAM of Cilium. Each of them
- * would correct the other for ever. So after the third correction of ours, a Service is left to the other program, and
- * tried again now and then: when that program is turned off, nothing in the cluster says so.
+ * Detects competing controllers that assign addresses to the same Services, such as k3s ServiceLB and Cilium LB IPAM.
+ * Two controllers would overwrite each other forever, so this one yields a Service after its status has been
+ * overwritten three times. It retries periodically, because nothing in the cluster signals that the other controller
+ * has been disabled.
  */
 import { OTHER_LOAD_BALANCER } from '../../advice/codes.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
@@ -14,46 +15,59 @@ import { supervise } from '../../lib/supervise.ts'
 import type { Condition } from './holding.ts'
 import { cureFor } from './other-writer.ts'
 
-/** Corrections by somebody else after which a Service is left alone, each within CALM_MS of the one before. */
+/** Number of overwrites after which a Service is yielded, each within OVERWRITE_WINDOW_MS of the previous one. */
 const MOST_CHANGES = 3
-/** Another load balancer answers us soon. Somebody who writes a status by hand now and then is none. */
+/**
+ * Maximum time between overwrites that are counted together. A competing controller reacts quickly, unlike a user who
+ * occasionally edits a status.
+ */
 const CALM_MS = 3_600_000
-/** Then we write once more; one further correction is enough to leave it again. */
+/** Time after which a yielded Service is reconciled again. One more overwrite then yields it again. */
 const AGAIN_MS = 300_000
-/** The other program may write more than once, and thousands of Services may be left together. */
+/**
+ * Delay before reporting a yielded Service. The other controller may write several times, and thousands of Services may
+ * be yielded at once.
+ */
 const QUIET_MS = 1000
 
 export type RivalsOptions = Readonly<{
   clock: Clock
   log: Log
-  /** Name of the program that wrote the addresses of this Service; '' if unknown. Throws Fault. */
+  /**
+   * Resolves with the name of the controller that wrote the Service's addresses, or '' if unknown. Rejects with
+   * OperationalError.
+   */
   findWriter(service: KubeObject): Promise<string>
   event(event: EventWrite): void
-  /** Writes why the Service is left alone, and leaves its addresses as they are. */
+  /** Writes the condition that explains why the Service is yielded, without changing its addresses. */
   tell(key: string, condition: Condition): void
-  /** The Service is ours again. */
+  /** Schedules a previously yielded Service for a normal reconcile. */
   release(key: string): void
 }>
 
-/** `changes`: corrections that count; `lastMs`: time of the last one; `timer`: set while the Service is left alone. */
+/**
+ * Overwrite history of one Service: the number of recent overwrites, the time of the last one, and a timer that is set
+ * while it is yielded.
+ */
 type Rivalry = { changes: number; lastMs: number; timer: Timer | null }
 
+/** Stops this controller from fighting over a Service's status with another load balancer controller. */
 export class Rivals {
   readonly #options: RivalsOptions
   readonly #rivalries = new Map<string, Rivalry>()
-  /** The last answer, which serves all Services that ask within QUIET_MS. */
+  /** The last looked-up controller name, shared by all Services for DEBOUNCE_MS. */
   #writer: Readonly<{ name: Promise<string>; untilMs: number }> | null = null
 
   constructor(options: RivalsOptions) {
     this.#options = options
   }
 
-  /** Whether this Service is left to another program. */
+  /** Returns whether the Service is currently yielded to a competing controller. */
   has(key: string): boolean {
     return (this.#rivalries.get(key)?.timer ?? null) !== null
   }
 
-  /** Somebody else has replaced the addresses that we wrote. */
+  /** Records that another writer has replaced the addresses that this controller wrote. */
   corrected(key: string, service: KubeObject): void {
     if (this.has(key)) return
     const { clock } = this.#options
@@ -69,7 +83,7 @@ export class Rivals {
     })
   }
 
-  /** The Service is gone. */
+  /** Discards the overwrite history of a deleted Service. */
   forget(key: string): void {
     this.#rivalries.get(key)?.timer?.cancel()
     this.#rivalries.delete(key)

@@ -5,7 +5,7 @@ import { SimClock } from '../../../test/sim/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import { MOST_WARNINGS, ServiceLog } from './service-log.ts'
 
-test('the log has the first warnings of each minute, and one line for all others', async () => {
+test('ServiceEventLogger logs the first warnings of each minute and one summary line for the rest', async () => {
   const lines: string[] = []
   const clock = new SimClock()
   const log = new ServiceLog(

@@ -5,11 +5,14 @@ import type { Log } from '../../lib/log.ts'
 import type { LogFields } from '../../lib/log-fields.ts'
 import type { Holding } from './holding.ts'
 
-/** Most warnings in one period: thousands of Services may have the same trouble, and each has an event of its own. */
+/**
+ * Maximum number of Service warnings logged per minute. Thousands of Services may have the same problem, and each
+ * already gets an event.
+ */
 export const MOST_WARNINGS = 100
 const PERIOD_MS = 60_000
 
-/** Writes the events of Services to the leader's log: normal ones as information, warnings up to a limit. */
+/** Mirrors Service events to the leader's log: Normal events at info level, and Warning events with a rate limit. */
 export class ServiceLog {
   readonly #log: Log
   readonly #clock: Clock
@@ -21,7 +24,7 @@ export class ServiceLog {
     this.#clock = clock
   }
 
-  /** `service` is namespace/name; `more` are fields of the line besides. */
+  /** Logs an event of `service` (`namespace/name`) with optional extra log fields. */
   say({ type, reason, message }: ServiceEvent, service: string, more: LogFields = {}): void {
     const about = { event: reason, service, ...more }
     if (type === 'Normal') return this.#log.info(message, about)
@@ -36,7 +39,7 @@ export class ServiceLog {
       this.#log.warn('more Services have warnings, which only their events and conditions say for the next minute')
   }
 
-  /** The Service was deleted, or asks for something else, and no longer has these addresses. */
+  /** Logs that a Service released its addresses because it was deleted or changed its request. */
   released(service: string, { ips, pool }: Pick<Holding, 'ips' | 'pool'>): void {
     if (ips.length > 0)
       this.#log.info(`Released IP ${JSON.stringify(ips)}`, { event: 'IPReleased', service, ips, pool })

@@ -27,7 +27,10 @@ export class ServiceStatusWriter {
     this.#options = options
   }
 
-  /** Writes if the status in the API, or the pending write, differs. Returns whether the decision is new. */
+  /**
+   * Writes `desired` if it differs from the pending write or the stored status. Returns whether the desired status has
+   * changed.
+   */
   sync(entry: ServiceEntry, desired: Holding): boolean {
     const isNews = differs(entry.writing ?? entry.held, desired)
     const isStale = entry.writing !== null && versionOf(entry.base) !== versionOf(entry.object)
@@ -57,13 +60,15 @@ export class ServiceStatusWriter {
     if (!entry || this.#options.isClosed()) return
     const isLatest = entry.writing === desired
     if (outcome.type === 'outdated') {
-      // The newer object triggers a decision. If it is already here, its decision relied on this write: decide again.
+      // The newer object will trigger a reconcile. If it has already arrived, that reconcile relied on this write and
+      // must be repeated.
       if (isLatest && entry.base === base) entry.base = null
       if (entry.object === base) return
       return this.#options.requeue(key)
     }
     if (outcome.type === 'gone') return
-    // An object that has arrived since is newer than this write if it has a version; one from files may not be.
+    // An object received in the meantime is newer than this write if it has a resourceVersion. One read from a file may
+    // be older.
     if (entry.object === base || versionOf(base) === undefined) {
       entry.object = written(entry.object, write, outcome.resourceVersion)
       if (isLatest) entry.held = desired

@@ -23,7 +23,7 @@ function rig(...objects: readonly KubeObject[]) {
   return { services, take }
 }
 
-test('of a Service that never could be read, what it holds counts, until it holds nothing any more', () => {
+test('ServiceCache keeps a placeholder for an unparsable Service only while it has an address', () => {
   const { services, take } = rig(service(unreadable, ['192.0.2.1']))
   assert.deepEqual(services.get(KEY)?.held.ips, ['192.0.2.1'])
   assert.deepEqual(take(service(unreadable, [])), { key: KEY, type: 'gone' })
@@ -34,7 +34,7 @@ test('of a Service that never could be read, what it holds counts, until it hold
   )
 })
 
-test('what was understood of a Service stays true while it cannot be read', () => {
+test('ServiceCache keeps the last valid version of a Service while it is unparsable', () => {
   const { services, take } = rig(service(readable, ['192.0.2.1']))
   assert.equal(take(service(unreadable, [])), null)
   assert.deepEqual(services.get(KEY)?.held.ips, ['192.0.2.1'])
@@ -43,7 +43,7 @@ test('what was understood of a Service stays true while it cannot be read', () =
   assert.deepEqual(services.problems(), [])
 })
 
-test('another Service of the same name was told nothing, and nothing is on its way to it', () => {
+test('ServiceCache resets the recorded events and the pending write when a Service is recreated', () => {
   const { services, take } = rig(service(readable, ['192.0.2.1']))
   const entry = services.get(KEY)
   assert(entry)
@@ -57,14 +57,14 @@ test('another Service of the same name was told nothing, and nothing is on its w
 
 const WRITTEN = ['192.0.2.1']
 const AFTER_A_WRITE: [string, object, readonly string[], boolean, string][] = [
-  ['the echo of that write', readable, WRITTEN, true, 'same'],
-  ['the object as it was before it', readable, [], true, 'changed'],
-  ['another spec', { ...readable, loadBalancerIP: '192.0.2.9' }, WRITTEN, true, 'changed'],
-  ['addresses that somebody else wrote', readable, ['192.0.2.9'], true, 'changed'],
-  ['the newer object that the write was too late for', readable, WRITTEN, false, 'changed'],
+  ['the echo of the write', readable, WRITTEN, true, 'same'],
+  ['the state before the write', readable, [], true, 'changed'],
+  ['a changed spec', { ...readable, loadBalancerIP: '192.0.2.9' }, WRITTEN, true, 'changed'],
+  ['addresses from another writer', readable, ['192.0.2.9'], true, 'changed'],
+  ['the newer version after a write conflict', readable, WRITTEN, false, 'changed'],
 ]
 for (const [name, spec, ips, isInTime, type] of AFTER_A_WRITE) {
-  test(`an address is on its way to a Service, then comes ${name}: ${type}`, () => {
+  test(`ServiceCache with a pending write classifies an event with ${name} as "${type}"`, () => {
     const { services, take } = rig(service(readable, []))
     const entry = services.get(KEY)
     assert(entry)
@@ -74,7 +74,7 @@ for (const [name, spec, ips, isInTime, type] of AFTER_A_WRITE) {
       base: isInTime ? entry.object : null,
       service: withHolding(entry.service, writing),
     })
-    const isCorrected = name.includes('somebody else')
+    const isCorrected = name.includes('another writer')
     assert.deepEqual(take(service(spec, ips)), { key: KEY, type, ...(isCorrected && { isCorrected }) })
   })
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The Services that this controller handles, as the source reports them, and the pending write of each. Every replica
- * keeps them; only the leader decides on them (term.ts). LoadBalancers of other classes are kept apart: their addresses
- * count, but their status is never written.
+ * Cache of the Services that this controller handles, with the pending status write of each. Every replica maintains
+ * it; only the leader reconciles (service-reconciler.ts). LoadBalancer Services of other classes are stored separately:
+ * their addresses are treated as in use, but their status is never written.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Applicant } from '../../ipam/allocator.ts'
@@ -14,33 +14,37 @@ import type { Configuration } from '../daemon/configuration.ts'
 import { type Condition, type Holding, holdingOf, standInFor } from './holding.ts'
 import type { RunningCluster } from './webhooks/losses.ts'
 
-/** An entry that is not `readable` is a stand-in (`standInFor`), and nothing is written for it. */
+/**
+ * A cached Service with its stored and pending status. If it is not `readable`, it is a placeholder (`standInFor`) and
+ * is never written.
+ */
 export type ServiceEntry = Applicant & {
   object: KubeObject
-  /** What the API server reports. */
+  /** The Service status as stored in the API server. */
   held: Holding
-  /** The pending write. Decisions already treat it as true. */
+  /** The status whose write is pending. Allocation already treats it as the Service's status. */
   writing: Holding | null
-  /** The object that `writing` is based on; null if it was outdated and a newer one is expected. */
+  /** The object version on which the pending write is based; null after a conflict, until a newer version arrives. */
   base: KubeObject | null
-  /** The pending write before `writing`; the API server may still report it. */
+  /** The previous pending status, which the watch may still deliver. */
   before: Holding | null
-  /** New content of the condition metallb.io/Announced; null if it stays as it is. */
+  /** The new metallb.io/Announced condition to write, or null to leave it unchanged. */
   announced: Condition | null
-  /** The addresses that the API server reports are ours: our last write was accepted. */
+  /** Whether the stored addresses come from this controller's last accepted write. */
   isWritten: boolean
 }
 
-/** A LoadBalancer of a class that is not ours. */
+/** A LoadBalancer Service whose class this controller does not handle. */
 export type ForeignEntry = Readonly<{ service: Service; uid: string | undefined }>
 
 /**
- * Effect of an event on a Service; `key` is namespace/name. `same`: it only repeats what we wrote. `gone`: it is no
- * longer ours. `foreign`: one of another class has changed or is deleted.
- * `isCorrected`: somebody else has replaced the addresses that we wrote.
+ * The effect of a watch event on the cached Service `key` (`namespace/name`). `same`: the event only echoes this
+ * controller's write. `gone`: the Service was deleted or is no longer handled. `foreign`: a Service of another class
+ * was changed or deleted. `isOverwritten`: another writer replaced the addresses that this controller wrote.
  */
 export type ServiceChange = Readonly<{ key: string; type: 'changed' | 'same' | 'gone' | 'foreign'; isCorrected?: true }>
 
+/** Caches Services from watch events and tracks the pending status write of each. */
 export class Services {
   readonly #classes: readonly string[]
   readonly #fillDefaults: boolean
@@ -69,17 +73,17 @@ export class Services {
     return this.#entries.values()
   }
 
-  /** The LoadBalancers of other classes, by key. */
+  /** The LoadBalancer Services of other classes, keyed by `namespace/name`. */
   get foreign(): ReadonlyMap<string, ForeignEntry> {
     return this.#foreign
   }
 
-  /** Problems of Services that cannot be read. */
+  /** Returns the parse errors of all unparsable Services. */
   problems(): readonly Problem[] {
     return [...this.#problems.values()].flat()
   }
 
-  /** Takes an event; returns null if it changes nothing that is kept here. */
+  /** Applies a watch event. Returns the resulting change, or null if the cache is unaffected. */
   take({ type, object }: ObjectEvent): ServiceChange | null {
     if (object.kind !== 'Service') return null
     const key = `${object.metadata.namespace}/${object.metadata.name}`
@@ -91,7 +95,7 @@ export class Services {
     return isOurs ? this.#remember(object, parsed.service, true) : this.#keepForeign(object, parsed.service)
   }
 
-  /** Forgets pending writes, when this controller no longer leads. What the API server reports counts again. */
+  /** Discards all pending writes and reverts to the stored statuses. Called when leadership is lost. */
   dropWrites(): void {
     for (const entry of this.#entries.values()) {
       Object.assign(entry, { writing: null, base: null, before: null, said: null, announced: null, isWritten: false })
@@ -99,7 +103,10 @@ export class Services {
     }
   }
 
-  /** The last valid version stays in use; without one, a stand-in has the addresses that the Service holds. */
+  /**
+   * Handles an unparsable Service. Its last valid version stays in use; without one, a placeholder protects its current
+   * addresses.
+   */
   #takeUnreadable(object: KubeObject, key: string, problems: readonly Problem[]): ServiceChange | null {
     const known = this.#entries.get(key)
     const service = known?.readable ? null : standInFor(object)
@@ -141,7 +148,7 @@ export class Services {
     return { key, type: known && isEcho(known, entry) ? 'same' : 'changed', ...(isCorrected && { isCorrected }) }
   }
 
-  /** Returns the known entry; none if the object is a new one of that name, whose predecessor was deleted. */
+  /** Returns the cached entry, or undefined if the Service was recreated with a new UID. */
   #sameObject(key: string, { metadata }: KubeObject): ServiceEntry | undefined {
     const known = this.#entries.get(key)
     return known?.object.metadata.uid === metadata.uid ? known : undefined
@@ -159,15 +166,21 @@ type Known = Readonly<{
   configuration: Pick<Configuration, 'objects' | 'namespace'>
 }>
 
-/** The configuration, and our Services with their addresses. */
+/**
+ * Returns the configuration objects and the handled Services with their addresses, for the webhook's impact warnings.
+ */
 export function runningIn({ services, configuration: { objects, namespace } }: Known): RunningCluster {
   return { objects, namespace, services: Array.from(services.values(), ({ service }) => service) }
 }
 
-/** Whether the object only repeats what was known or pending: the echo of our own write. */
+/**
+ * Returns whether an updated Service only repeats the stored or pending state, which makes it the watch echo of this
+ * controller's write.
+ */
 function isEcho(before: ServiceEntry, now: ServiceEntry): boolean {
   const { version } = before.service
-  const isAwaited = before.writing !== null && before.base === null // any event ends the wait for a newer object
+  // After a conflict, any event must trigger a reconcile.
+  const isAwaited = before.writing !== null && before.base === null
   return (
     !isAwaited &&
     before.readable === now.readable &&
@@ -177,14 +190,14 @@ function isEcho(before: ServiceEntry, now: ServiceEntry): boolean {
 }
 
 /**
- * Whether another writer, such as a paused leader, gave the Service addresses while our write is pending. Clients may
- * have seen those addresses but not ours, so the next decision starts from them.
+ * Returns whether another writer, such as a paused former leader, assigned addresses to the Service while a write is
+ * pending. Clients may already have seen those addresses, so the next reconcile starts from them.
  */
 function isOverruled(entry: ServiceEntry, now: Holding): boolean {
   return entry.object.metadata.resourceVersion !== undefined && now.ips.length > 0 && !isExpected(entry, now)
 }
 
-/** Whether another writer has put other addresses, or none, in the place of those that we wrote or are writing. */
+/** Returns whether another writer has replaced or removed the addresses that this controller wrote or is writing. */
 function isReplaced(entry: ServiceEntry, now: Holding): boolean {
   if (entry.isWritten && now.isMixed) return true
   return (entry.isWritten || entry.writing !== null) && !isExpected(entry, now)

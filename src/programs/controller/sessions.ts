@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The sessions that nodes should have with routers, by the BGPSessionStates of the speakers. MetalLB's write none. */
+/**
+ * Index of the BGP sessions between nodes and routers, built from the BGPSessionStates that speakers write. MetalLB's
+ * speakers write none.
+ */
 import type { Knowledge } from '../../kube/known.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import { fieldAt, textAt } from '../../lib/unchecked.ts'
@@ -7,22 +10,23 @@ import type { SessionDown } from '../../plan/unannounced.ts'
 
 const NONE = Object.freeze({})
 
-/** Sessions of one BGPPeer: those that are up, and those that nodes should have. */
+/** The number of established and of configured sessions of one BGPPeer. */
 export type SessionCount = Readonly<{ up: number; wanted: number }>
 
 type Session = SessionDown & Readonly<{ isDown: boolean }>
 
 export type SessionsHooks = Readonly<{
-  /** A session of this node went down or came up. */
+  /** Called when a BGP session of the node goes down or comes up. */
   onChange(node: string): void
-  /** The numbers of sessions may have changed. */
+  /** Called when the session counts may have changed. */
   onCount(): void
 }>
 
+/** Reflector store that tracks which BGP sessions are established, by node and BGPPeer. */
 export class Sessions implements Knowledge {
-  /** By the name of the object. There is one for each BGPPeer and node, so these are few. */
+  /** All sessions, keyed by BGPSessionState name. There is only one per BGPPeer and node. */
   readonly #all = new Map<string, Session>()
-  /** Those that are not up. */
+  /** The sessions that are not established, keyed by BGPSessionState name. */
   readonly #down = new Map<string, SessionDown>()
   readonly #hooks: SessionsHooks
 
@@ -30,7 +34,7 @@ export class Sessions implements Knowledge {
     this.#hooks = hooks
   }
 
-  /** Whether this session is known to be down. */
+  /** Returns whether the session between the node and the BGPPeer is known to be down. */
   isDown(node: string, peer: string): boolean {
     return this.#down.values().some((session) => session.node === node && session.peer === peer)
   }
@@ -39,7 +43,10 @@ export class Sessions implements Knowledge {
     return this.#down.values()
   }
 
-  /** By BGPPeer. A lost node has no session, whatever it said last. */
+  /**
+   * Returns the session counts by BGPPeer name. Sessions of unreachable nodes are treated as down regardless of their
+   * last report.
+   */
   counts(lost: ReadonlySet<string>): ReadonlyMap<string, SessionCount> {
     const counts = new Map<string, SessionCount>()
     for (const { node, peer, isDown } of this.#all.values()) {
@@ -49,7 +56,10 @@ export class Sessions implements Knowledge {
     return counts
   }
 
-  /** Keeps the name, and adds the fields `node`, `peer`, `why` and `isDown`. */
+  /**
+   * Reduces a BGPSessionState to its name and the fields `node`, `peer`, `why` and `isDown`. Returns null if it has no
+   * name.
+   */
   trim(object: unknown): KubeObject | null {
     const name = textAt(object, 'metadata', 'name')
     if (name === '') return null
@@ -69,14 +79,15 @@ export class Sessions implements Knowledge {
   apply(object: KubeObject): null {
     const [node, peer] = [textAt(object, 'node'), textAt(object, 'peer')]
     const session = { node, peer, why: textAt(object, 'why'), isDown: object['isDown'] === true }
-    return this.#set(object.metadata.name, node !== '' && peer !== '' ? session : null) // its status follows
+    // A newly created object has no status yet.
+    return this.#set(object.metadata.name, node !== '' && peer !== '' ? session : null)
   }
 
   delete(object: KubeObject): null {
     return this.#set(object.metadata.name, null)
   }
 
-  /** Resource versions are not compared: the last event counts. */
+  /** Does nothing, because this store does not compare resource versions: the last event wins. */
   rewind(): void {}
 
   #set(name: string, session: Session | null): null {

@@ -26,7 +26,7 @@ function rig() {
   return { lists, say, lost }
 }
 
-test('the latest word of a live speaker counts, and only differences are passed on', () => {
+test('SpeakerReportIndex returns the latest report of a live speaker and notifies only about changes', () => {
   const { lists, say, lost } = rig()
   assert.deepEqual(
     [say('a', ['x', 'y'], 'old'), say('a', ['x', 'z'], 'old'), say('b', ['x'], 'new')],
@@ -41,7 +41,7 @@ test('the latest word of a live speaker counts, and only differences are passed 
   assert.deepEqual([lists.get('x'), [...lists.all().keys()]], ['old', ['x', 'z']])
 })
 
-test('a stolen speaker cannot fill the controller', () => {
+test('SpeakerReportIndex bounds the total size of reports from a compromised speaker', () => {
   const { lists, say } = rig()
   const overhead = JSON.stringify([{ names: ['100'], message: '' }]).length
   for (let at = 100; at < 200; at++) say(`made-up-${at}`, [`${at}`], 'x'.repeat(MOST_CHARACTERS / 80 - overhead))

@@ -1,28 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One list that speakers keep in their ConfigurationStates (../../lib/name-groups.ts), of all speakers together. */
+/** Merges one list from the ConfigurationState status of all speakers (lib/name-groups.ts) into a single index. */
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ObjectEvent } from '../../lib/object.ts'
 import { listAt } from '../../lib/unchecked.ts'
 
-/** Five times what 10,000 Services need. A stolen speaker can make objects with any names, and further ones are ignored. */
+/**
+ * Maximum total size of the cached speaker reports, five times what 10,000 Services need. Further reports are ignored,
+ * because a compromised speaker can create objects with arbitrary names.
+ */
 export const MOST_CHARACTERS = 2_000_000
 
 type Options<Value> = Readonly<{
   namespace: string
-  /** The path of the list below `status`. */
+  /** Path of the list below `status` in a ConfigurationState. */
   path: readonly string[]
-  /** Returns the values by name from the untrusted list. */
+  /** Parses the untrusted list into values keyed by name. */
   parse(groups: readonly unknown[]): ReadonlyMap<string, Value>
-  /** Whether the words of this node's speaker count: a dead one cannot take them back. */
+  /**
+   * Returns whether the node's speaker is alive. Reports of dead speakers are ignored, because they cannot be
+   * retracted.
+   */
   isLive(node: string): boolean
-  /** A speaker says something else about this name, or nothing any more. */
+  /** Called when a speaker changes or removes its report about `name`. */
   onChange?(name: string): void
 }>
 
+/** Indexes by name the entries of one list that speakers report in their ConfigurationState status. */
 export class SpeakerLists<Value> {
   readonly #options: Options<Value>
-  /** By node, the latest writer last; only of those that list something. */
+  /** Non-empty reports keyed by node, ordered from least to most recently written. */
   readonly #lists = new Map<string, Readonly<{ text: string; sentences: ReadonlyMap<string, Value> }>>()
   #characters = 0
 
@@ -30,7 +37,7 @@ export class SpeakerLists<Value> {
     this.#options = options
   }
 
-  /** Takes an event about any object. */
+  /** Handles a watch event. Ignores all objects except the ConfigurationStates of speakers. */
   take({ type, object }: ObjectEvent): void {
     const { namespace, path, parse, onChange } = this.#options
     if (object.kind !== 'ConfigurationState' || object.metadata.namespace !== namespace) return
@@ -51,7 +58,7 @@ export class SpeakerLists<Value> {
     }
   }
 
-  /** The latest sentence of a live speaker about this name, among the nodes for which `runs` holds. */
+  /** Returns the most recent report about `name` from a live speaker whose node satisfies `isRunning`. */
   get(name: string, runs: (node: string) => boolean = () => true): Value | undefined {
     let found: Value | undefined
     for (const [node, { sentences }] of this.#lists) {
@@ -60,7 +67,7 @@ export class SpeakerLists<Value> {
     return found
   }
 
-  /** The same for all names. */
+  /** Returns the most recent report from a live speaker for every name. */
   all(): ReadonlyMap<string, Value> {
     return new Map(
       [...this.#lists].flatMap(([node, { sentences }]) => (this.#options.isLive(node) ? [...sentences] : [])),

@@ -1,47 +1,53 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The ServiceL2Status or ServiceBGPStatus objects of all speakers: 200,000 for 2,000 Services on 100 nodes. So only the
- * name and the Service of each object are kept, in groups of the same node and BGPPeers.
+ * Compact index of the ServiceL2Status or ServiceBGPStatus objects of all speakers. There are 200,000 of them for 2,000
+ * Services on 100 nodes, so only the name and Service of each are stored, grouped by node and BGPPeers.
  */
 import type { Knowledge } from '../../kube/known.ts'
 import { Strings } from '../../kube/strings.ts'
 import type { KubeObject } from '../../lib/object.ts'
 import { fieldAt, listAt, textAt } from '../../lib/unchecked.ts'
 
-/** Status objects that say that a Service is announced; `count` leaves out those that do not count now. */
+/**
+ * The number of speaker status objects that report one Service as announced: in total, and those that are currently
+ * active.
+ */
 export type Tally = {
   readonly service: string
   objects: number
   count: number
 }
 
-/** Objects by which one node says the same of several Services. */
+/** The status objects of one node that list the same BGPPeers. They become active or inactive together. */
 export type Group = {
-  /** Names of BGPPeers; empty for Layer 2. */
+  /** Names of the BGPPeers; empty for Layer 2. */
   readonly peers: readonly string[]
   counts: boolean
-  /** By the name of the object. */
+  /** The counter of the announced Service, keyed by status object name. */
   readonly tallies: Map<string, Tally>
 }
 
 type StatusCounting = Readonly<{
-  /** Whether a new group of this node counts. */
+  /** Returns whether a new group with this node and these BGPPeers is active. */
   counts(node: string, peers: Group['peers']): boolean
   begin(service: string, group: Group): Tally
   end(tally: Tally, group: Group): void
 }>
 
 const NONE = Object.freeze({})
-/** Between names of BGPPeers, which cannot contain it. */
+/** Separator for joined BGPPeer names, which cannot contain a comma. */
 const COMMA = ','
 
+/**
+ * Reflector store for the ServiceL2Status or ServiceBGPStatus objects of all speakers, grouped by node and BGPPeers.
+ */
 export class SpeakerStatuses implements Knowledge {
   readonly protocol: 'layer2' | 'bgp'
   readonly #counting: StatusCounting
   readonly #strings = new Strings()
-  /** By node, then by the names of the BGPPeers. */
+  /** Status groups keyed by node, then by the joined BGPPeer names. */
   #groups = new Map<string, Map<string, Group>>()
-  /** Groups of the previous list while a new list is read. Each object counts until it is removed. */
+  /** The groups from before a relist that is in progress. Their objects stay counted until they are removed. */
   #former = new Map<string, Map<string, Group>>()
 
   constructor(protocol: 'layer2' | 'bgp', counting: StatusCounting) {
@@ -49,12 +55,12 @@ export class SpeakerStatuses implements Knowledge {
     this.#counting = counting
   }
 
-  /** Groups of one node. */
+  /** Yields the status groups of one node. */
   *of(node: string): Generator<Group> {
     for (const groups of [this.#groups, this.#former]) yield* groups.get(node)?.values() ?? []
   }
 
-  /** The Services that are announced, each with a node. */
+  /** Yields a pair of Service and node for each active status object. */
   *announced(): Generator<readonly [service: string, node: string]> {
     for (const [node, groups] of this.#groups) {
       for (const { counts, tallies } of groups.values()) {
@@ -63,7 +69,10 @@ export class SpeakerStatuses implements Knowledge {
     }
   }
 
-  /** Keeps the name, and adds the fields `node`, `peers` and `service`; `service` is '' if it announces nothing. */
+  /**
+   * Reduces a status object to its name and the fields `node`, `peers` and `service`. `service` is '' if the object
+   * announces nothing.
+   */
   trim(object: unknown): KubeObject | null {
     const name = textAt(object, 'metadata', 'name')
     if (name === '') return null
@@ -100,7 +109,7 @@ export class SpeakerStatuses implements Knowledge {
     return this.#set(object, textAt(object, 'service'))
   }
 
-  /** The labels may have been removed before the object was deleted; then all nodes are searched for it. */
+  /** Removes a status object. All nodes are searched if its labels were removed before the deletion. */
   delete(object: KubeObject): null {
     const { name } = object.metadata
     const isOf = (node: string) => groupWith(name, this.#groups.get(node)) !== undefined
@@ -109,7 +118,7 @@ export class SpeakerStatuses implements Knowledge {
     return this.#set({ ...object, node }, '')
   }
 
-  /** Resource versions are not compared: the last event counts. */
+  /** Does nothing, because this store does not compare resource versions: the last event wins. */
   rewind(): void {}
 
   #set(object: KubeObject, service: string): null {
@@ -139,12 +148,15 @@ export class SpeakerStatuses implements Knowledge {
   }
 }
 
-/** A node has few groups: one for each list of BGPPeers that its Services have. */
+/**
+ * Returns the group that contains the named status object. A linear search suffices, because a node has only one group
+ * per distinct list of BGPPeers.
+ */
 function groupWith(name: string, groups: ReadonlyMap<string, Group> | undefined): Group | undefined {
   return groups?.values().find(({ tallies }) => tallies.has(name))
 }
 
-/** '' for a ServiceBGPStatus that is not complete yet, and for one without peers. */
+/** Returns the joined status.peers of a ServiceBGPStatus, or '' if it has no status or no peers. */
 function peersOf(object: unknown): string {
   return listAt(object, 'status', 'peers')
     .filter((peer) => typeof peer === 'string')

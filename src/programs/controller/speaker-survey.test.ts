@@ -17,19 +17,19 @@ const pod = (nodeName: string, labels: object, status: object = RUNS) => ({
 const state = (name: string) => ({ metadata: { name } })
 
 const ROWS: readonly (readonly [string, readonly object[], readonly string[]])[] = [
-  ['installed by our manifest', [pod('a', OURS), pod('b', OURS)], ['a', 'b']],
-  ['installed by the chart', [pod('a', CHART)], ['a']],
-  ['its process runs', [pod('a', OURS, container({ running: {} }))], ['a']],
-  ['its process does not start', [pod('a', OURS, container({ waiting: { reason: 'CrashLoopBackOff' } }))], []],
-  ['its image is not there', [pod('a', OURS, { phase: 'Pending' })], []],
-  ['a Pod of another kind', [pod('a', { app: 'metallb', component: 'controller' })], []],
-  ['no speaker at all', [], []],
+  ['finds speakers with the labels of the manifests', [pod('a', OURS), pod('b', OURS)], ['a', 'b']],
+  ['finds speakers with the labels of the Helm chart', [pod('a', CHART)], ['a']],
+  ['includes a speaker whose container is running', [pod('a', OURS, container({ running: {} }))], ['a']],
+  ['skips a speaker in CrashLoopBackOff', [pod('a', OURS, container({ waiting: { reason: 'CrashLoopBackOff' } }))], []],
+  ['skips a Pending speaker Pod', [pod('a', OURS, { phase: 'Pending' })], []],
+  ['skips Pods of other components', [pod('a', { app: 'metallb', component: 'controller' })], []],
+  ['returns no nodes if there are no Pods', [], []],
 ]
 
 function survey(pods: readonly object[], states: readonly object[]) {
   const asked: string[] = []
   const api: KubeApi = {
-    request: () => Promise.reject(new Error('nothing is asked for in one piece')),
+    request: () => Promise.reject(new Error('only streaming list requests are expected')),
     async *stream({ path }) {
       asked.push(path)
       const items = path.endsWith('/pods') ? pods : states
@@ -43,12 +43,12 @@ function survey(pods: readonly object[], states: readonly object[]) {
 }
 
 for (const [name, pods, nodes] of ROWS) {
-  test(`nodes with a running speaker: ${name}`, async () => {
+  test(`SpeakerInventory ${name}`, async () => {
     assert.deepEqual([...(await survey(pods, []).speakers.running()).keys()], nodes)
   })
 }
 
-test('which speakers drain a cordoned node is read from the arguments of their Pods', async () => {
+test('SpeakerInventory reads --drain-on-cordon from the arguments of the speaker Pods', async () => {
   const ARGS: Record<string, readonly string[]> = {
     a: ['--port=7472', '--drain-on-cordon'],
     b: ['--drain-on-cordon=true'],
@@ -66,7 +66,7 @@ test('which speakers drain a cordoned node is read from the arguments of their P
   )
 })
 
-test("SpeakerSurvey finds the speakers that have MetalLB's rule for terminating endpoints", async () => {
+test('SpeakerInventory detects speakers that treat terminating endpoints as ready, as MetalLB does', async () => {
   const ours = (name: string, args: readonly string[]) => ({
     ...pod(name, { ...OURS, ...CHART }),
     spec: { nodeName: name, containers: [{ name: 'speaker', args }] },
@@ -79,7 +79,7 @@ test("SpeakerSurvey finds the speakers that have MetalLB's rule for terminating 
   )
 })
 
-test('what a speaker reports about its interfaces is kept with it, up to a length', async () => {
+test("SpeakerInventory returns a speaker's interface findings, truncated to 500 characters", async () => {
   const conditions = ['noCarrier', 'mtuDiffers'].map((code) => ({
     type: `metallb.io/${code}`,
     message: 'x'.repeat(600),
@@ -88,13 +88,13 @@ test('what a speaker reports about its interfaces is kept with it, up to a lengt
   assert.deepEqual(running.get('a')?.links, { noCarrier: 'x'.repeat(500) })
 })
 
-test('a thousand who ask at once are served by one look', async () => {
+test('SpeakerInventory serves 1,000 concurrent callers with one list per resource', async () => {
   const { speakers, asked } = survey([pod('a', OURS)], [])
   await Promise.all(Array.from({ length: 1000 }, () => speakers.running()))
   assert.equal(asked.length, 2)
 })
 
-test('a caller may accept an older answer, which costs no request', async () => {
+test('SpeakerInventory sends no request if the caller accepts an older result', async () => {
   const { speakers, asked, clock } = survey([pod('a', OURS)], [])
   await speakers.running()
   await clock.advance(60_000)

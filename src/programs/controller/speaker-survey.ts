@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the nodes with a running speaker, and what each reports about its links. */
+/** Lists the nodes that run a speaker, and the network interface problems that each speaker reports. */
 import { CONDITION_PREFIX, type NodeCode, TORN_CODES } from '../../advice/node-codes.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { listAll } from '../../kube/list.ts'
@@ -9,7 +9,7 @@ import type { Clock } from '../../lib/clock.ts'
 import { fieldAt, listAt, textAt } from '../../lib/unchecked.ts'
 import { isSpeakerPod, metallbSpeakerNodes } from '../daemon/speaker-pods.ts'
 
-/** All calls within this time share one answer: thousands of Services can become silent at once. */
+/** Time for which the speaker list is cached, because thousands of Services can become unannounced at once. */
 const FRESH_MS = 10_000
 const SPEAKER = 'speaker'
 const RUNNING = 'Running'
@@ -18,7 +18,10 @@ const DRAIN_ON_CORDON = '--drain-on-cordon'
 
 export type SpeakerSurveyOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock }>
 
-/** What only a speaker can see: what makes it a later choice on Layer 2, and closed paths to other speakers. */
+/**
+ * Codes of the problems that only a speaker can observe: those that lower its rank in the Layer 2 election, and blocked
+ * paths to other speakers.
+ */
 const LINK_CODES = [
   'noCarrier',
   'interfaceMissing',
@@ -27,13 +30,13 @@ const LINK_CODES = [
 ] as const satisfies readonly NodeCode[]
 const LONGEST_FINDING = 500
 
-/** The sentences in which a speaker reports these findings, by code. */
+/** The messages with which a speaker reports interface and connectivity problems, keyed by code. */
 export type LinkFindings = Readonly<Partial<Record<(typeof LINK_CODES)[number], string>>>
 
 /**
- * Running speakers, by node. `drainsOnCordon`: it runs with --drain-on-cordon, which only speakers have.
- * `calmFlag`: a flag by which another node than the first by the hash may answer. `links` is absent
- * if it reports nothing about its interfaces. `treatsTerminatingAsReady`: it is MetalLB's speaker, or runs with
+ * The running speakers, keyed by node. `drainsOnCordon`: the speaker runs with --drain-on-cordon, a flag that the
+ * controller does not have. `failbackFlag`: the flag that lets a node other than the hash winner announce. `links`: the
+ * interface problems that it reports, if any. `treatsTerminatingAsReady`: it is MetalLB's speaker or runs with
  * --prefer-ready-endpoints=false.
  */
 export type RunningSpeakers = ReadonlyMap<
@@ -43,6 +46,7 @@ export type RunningSpeakers = ReadonlyMap<
 
 type Survey = Readonly<{ running: RunningSpeakers; stalled: ReadonlyMap<string, string> }>
 
+/** Lists the speaker Pods and their ConfigurationStates on demand, and caches the result briefly. */
 export class SpeakerSurvey {
   readonly #options: SpeakerSurveyOptions
   readonly #slices = new Slices()
@@ -54,12 +58,14 @@ export class SpeakerSurvey {
     this.#options = options
   }
 
-  /** Nodes with a running speaker, by an answer that is at most `withinMs` old. Throws KubeFault. */
+  /** Returns the nodes with a running speaker, from a list that is at most `maxAgeMs` old. Throws KubeError. */
   async running(withinMs = FRESH_MS): Promise<RunningSpeakers> {
     return (await this.#survey(this.#hasAnswer ? withinMs : FRESH_MS)).running
   }
 
-  /** By node without a running speaker, the state of the speaker's Pod, if there is one. Throws KubeFault. */
+  /**
+   * Returns the Pod state, such as CrashLoopBackOff, for each node whose speaker Pod is not running. Throws KubeError.
+   */
   async stalled(): Promise<ReadonlyMap<string, string>> {
     return (await this.#survey(FRESH_MS)).stalled
   }
@@ -95,7 +101,10 @@ export class SpeakerSurvey {
     return { running, stalled }
   }
 
-  /** Returns what `read` finds in the objects of our namespace, by a name, without keeping the objects. */
+  /**
+   * Lists a resource in MetalLB's namespace and returns the key-value pairs that `read` extracts, without retaining the
+   * objects.
+   */
   async #collect<T>(
     resource: Resource,
     read: (object: unknown) => readonly [name: string, found: T],
@@ -105,7 +114,7 @@ export class SpeakerSurvey {
     await listAll({
       api,
       slices: this.#slices,
-      signal: new AbortController().signal, // closing the client ends it
+      signal: new AbortController().signal, // Closing the API client aborts the request.
       path: pathOf(resource, { namespace }),
       query: {},
       take(object) {
@@ -127,7 +136,10 @@ function linkFindingsIn(state: unknown): LinkFindings | null {
   return found.length === 0 ? null : Object.fromEntries(found)
 }
 
-/** The state of a speaker's Pod in one word, as kubectl shows it. A node in wrong hands may write anything there. */
+/**
+ * Returns the state of a speaker Pod as one word, as kubectl shows it. The word is validated, because a compromised
+ * node can write any text there.
+ */
 function stateOf(pod: unknown): string {
   const own = listAt(pod, 'status', 'containerStatuses').find((one) => textAt(one, 'name') === SPEAKER)
   const isDown = own !== undefined && fieldAt(own, 'state', 'running') === undefined

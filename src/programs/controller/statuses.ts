@@ -4,24 +4,27 @@ import { type Fields, isRecord } from '../../lib/unchecked.ts'
 
 const KINDS: ReadonlySet<string> = new Set(['IPAddressPool', 'BGPPeer', 'ConfigurationState'])
 
-/** The statuses of pools, BGPPeers and the configuration in the API, so that an unchanged status is not written again. */
+/**
+ * Caches the statuses of IPAddressPools, BGPPeers and the controller's ConfigurationState, so that unchanged statuses
+ * are not written again.
+ */
 export class Statuses {
   readonly #namespace: string
   readonly #told = new Map<string, Fields>()
   readonly #sent = new Map<string, Fields>()
 
-  /** `namespace` is the namespace in which these objects count. */
+  /** Creates an empty cache that ignores objects outside `namespace`. */
   constructor(namespace: string) {
     this.#namespace = namespace
   }
 
-  /** Takes an event; returns true if it concerns such an object. */
+  /** Applies a watch event. Returns true if it concerns an object whose status is cached. */
   take({ type, object: { kind, metadata, status } }: ObjectEvent): boolean {
     if (!KINDS.has(kind) || metadata.namespace !== this.#namespace) return false
-    // Those of the speakers are not ours to write, and a stolen speaker can make many.
+    // The controller never writes the speakers' ConfigurationStates, and a compromised speaker could create many.
     if (kind === 'ConfigurationState' && metadata.name !== 'controller') return false
     const key = keyOf(kind, this.#namespace, metadata.name)
-    // An object without a status says nothing about a pending write.
+    // An event without a status does not invalidate a pending write.
     if (type === 'applied' && !isRecord(status)) return true
     this.#sent.delete(key)
     if (isRecord(status) && type === 'applied') this.#told.set(key, status)
@@ -29,23 +32,23 @@ export class Statuses {
     return true
   }
 
-  /** Returns undefined if there is no such object or it has no status. */
+  /** Returns the pending or stored status of an object, or undefined if the object or its status does not exist. */
   get(kind: string, name: string): Fields | undefined {
     const key = keyOf(kind, this.#namespace, name)
     return this.#sent.get(key) ?? this.#told.get(key)
   }
 
-  /** Records a pending write. */
+  /** Records a status whose write is pending. */
   set(kind: string, name: string, status: Fields): void {
     this.#sent.set(keyOf(kind, this.#namespace, name), status)
   }
 
-  /** Removes a pending write that failed. */
+  /** Discards a pending status whose write has failed. */
   unset(kind: string, name: string): void {
     this.#sent.delete(keyOf(kind, this.#namespace, name))
   }
 
-  /** Forgets all pending writes, which may have failed: what the API server reports counts. */
+  /** Discards all pending statuses, whose writes may have failed, and reverts to the stored ones. */
   dropWrites(): void {
     this.#sent.clear()
   }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The AddressReservations as the source reports them. Every replica keeps them; the leader acts on them (promise-writer.ts). */
+/**
+ * Cache of the AddressReservation objects. Every replica maintains it, and the leader reconciles them
+ * (reservation-reconciler.ts).
+ */
 import type { Ledger } from '../../ipam/ledger.ts'
 import { isNote, type KubeObject, type ObjectEvent, RESERVATION, refOf } from '../../lib/object.ts'
 import type { Problem } from '../../lib/problem.ts'
@@ -16,27 +19,34 @@ import {
 
 export type StoredReservation = Readonly<{ reservation: Reservation; status: Fields; uid: string | undefined }>
 
-/** What an event has changed: the reservation with this name, or the note about this Service. */
+/** What a watch event has changed: the named AddressReservation, or the retention record of a Service. */
 export type PromiseChange =
   | Readonly<{ reservation: string }>
   | Readonly<{ service: string; type: 'created' | 'changed' | 'deleted' }>
 
+/**
+ * Caches AddressReservations from watch events, separated into user-created reservations and the controller's retention
+ * records.
+ */
 export class StoredPromises {
-  /** By Service; null: the object is no valid note. */
+  /** Retention records keyed by Service; null if the object is not a valid record. */
   readonly notes = new Map<string, AddressNote | null>()
-  /** By name. */
+  /** User-created reservations, keyed by name. */
   readonly reservations = new Map<string, StoredReservation>()
   readonly #namespace: string
-  /** Statuses from the files of a directory, until their manifest follows. */
+  /** Statuses read from a manifest directory whose manifest has not been read yet. */
   readonly #statuses = new Map<string, unknown>()
   readonly #problems = new Map<string, readonly Problem[]>()
 
-  /** `namespace` is the namespace in which these objects count. */
+  /** Creates an empty store that uses only the reservations in `namespace`. */
   constructor(namespace: string) {
     this.#namespace = namespace
   }
 
-  /** Takes an event; null: it is about something else. */
+  /**
+   * Applies a watch event. Returns what changed, or null if the event is not about an AddressReservation in this
+   * namespace.
+   */
   take({ type, object }: ObjectEvent): PromiseChange | null {
     if (object.kind !== RESERVATION) return null
     const { name, namespace } = object.metadata
@@ -52,18 +62,18 @@ export class StoredPromises {
     return { reservation: name }
   }
 
-  /** What is wrong with objects by themselves. */
+  /** Returns the validation errors of the AddressReservations that do not depend on other objects. */
   problems(): readonly Problem[] {
     return [...this.#problems.values()].flat()
   }
 
-  /** Books all of them in a ledger that only answers questions. */
+  /** Copies all reservations and retention records into an allocation table that is used only for queries. */
   bookIn({ promises }: Ledger): void {
     for (const [name, { reservation }] of this.reservations) promises.setReservation(name, reservation)
     for (const [service, note] of this.notes) promises.setNote(service, note)
   }
 
-  /** The status was written. A directory does not report that. */
+  /** Applies a status write to the store. A manifest directory emits no watch event for it. */
   wrote(name: string, status: Fields): void {
     const known = this.reservations.get(name)
     if (isNote({ kind: RESERVATION, name })) {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The time during which one controller leads. A term begins as after a restart, with the addresses that the Services
- * hold. When it ends, decisions that are not written yet are forgotten.
+ * Reconciles Services while this replica is the leader. A new instance is created for each leadership term. It starts
+ * from the addresses in the Service statuses, as after a restart, and drops its pending writes when the term ends.
  *
- * All decisions are made in one place (ipam/allocator.ts), synchronously; the writer carries them out and never delays
- * them. If a write fails because its object is outdated, the newer object is decided on again.
+ * All allocation decisions are made synchronously in ipam/allocator.ts. The status writer applies them and never delays
+ * them. If a write fails with a conflict, the newer object is reconciled again.
  */
 
 import { Allocator, type Decision, type Notice } from '../../ipam/allocator.ts'
@@ -44,19 +44,20 @@ export type TermOptions = Pick<
     services: Services
     statuses: Statuses
     promises: StoredPromises
-    /** Counts every verdict. */
+    /** Metric counters that record every allocation result. */
     allocations: Allocations
-    /** What the statuses of BGPPeers should say; none while that is not known. */
+    /** Returns the desired BGPPeer statuses, or none while the session counts are unknown. */
     peerStatuses(): Iterable<PacedStatus>
-    /** The uid of an object of the configuration; undefined if it is not in the API server. */
+    /** Returns the UID of a configuration object, or undefined if it is not stored in the API server. */
     uidOf(object: ObjectRef): string | undefined
-    /** There is work to do. */
+    /** Schedules a sync of the controller. */
     poke(): void
   }>
 
-/** The event of a Service that may not keep its addresses. */
+/** Reason of the event that is recorded when a Service loses its addresses. */
 const CLEARED = 'ClearAssignment'
 
+/** Reconciles Services, reservations and status counters for the duration of one leadership term. */
 export class Term {
   readonly #options: TermOptions
   readonly #allocator: Allocator<ServiceEntry>
@@ -106,7 +107,7 @@ export class Term {
     this.#rivals = findWriter ? new Rivals({ ...rivalry, findWriter }) : null
   }
 
-  /** Counters of the pools, by name. */
+  /** Returns the address counters of each pool. */
   counters(): readonly PoolCounters[] {
     return this.#allocator.ledger.counters()
   }
@@ -116,7 +117,7 @@ export class Term {
     return ledger.pool(pool) ? ledger.freeIn(pool, family) : []
   }
 
-  /** Takes a change of a Service. */
+  /** Handles a change of a cached Service. */
   take({ key, type, isCorrected }: ServiceChange, object: KubeObject): void {
     if (isCorrected) this.#rivals?.corrected(key, object)
     if (type === 'changed') this.#allocator.changed(key)
@@ -127,7 +128,7 @@ export class Term {
     else if (type === 'foreign') this.#allocator.gone(key)
   }
 
-  /** Takes a change of an AddressReservation. */
+  /** Handles a change of an AddressReservation. */
   takePromise(change: PromiseChange): void {
     this.#promises.take(change)
   }
@@ -142,12 +143,13 @@ export class Term {
     this.#writer.forget(refOf(object))
   }
 
-  /** Takes the new condition metallb.io/Announced of a Service: writes it, and an event if no node announces it. */
+  /** Schedules a write of the Service's new metallb.io/Announced condition, and records an event if it is False. */
   announced(key: string, condition: Condition): void {
     const entry = this.#options.services.get(key)
     if (!entry) return
     const { status, reason, message } = condition
-    // The watch event of an earlier write can arrive while this condition is pending, and then it is decided a second time.
+    // The watch event of an earlier write can arrive while this condition is pending, which causes it to be set a
+    // second time.
     const isRepeated = entry.announced?.reason === reason && entry.announced.message === message
     entry.announced = condition
     if (status === 'False' && !isRepeated) {
@@ -157,15 +159,15 @@ export class Term {
     this.touch(key)
   }
 
-  /** Schedules the Service again, because something else in its status has to change. */
+  /** Requeues the Service because a part of its status other than the addresses must change. */
   touch(key: string): void {
     this.#allocator.touch(key)
     this.#options.poke()
   }
 
   /**
-   * Sets the configuration in use. If its pools differ, all Services are decided on again. `error` holds back changes
-   * of pools; '': there is none.
+   * Sets the configuration in use, and requeues all Services if its pools have changed. `error` is the configuration
+   * error that blocks pool changes, or '' if there is none.
    */
   configure(model: Pick<Model, 'pools' | 'heldPools'>, error: string): void {
     if (!this.#allocator.configure(model, error)) return
@@ -174,25 +176,30 @@ export class Term {
     log.info('configuration in use', { details: { pools: model.pools.length, services: services.size } })
   }
 
-  /** Sets the addresses that something else than a Service has, and the pools in which more may be found in a moment. */
+  /**
+   * Sets the addresses that are excluded from allocation, and the pools whose free addresses are still being probed.
+   */
   avoid(taken: TakenAddresses, probingPools: ReadonlySet<string>): void {
     this.#allocator.avoid(taken)
     this.#allocator.awaitProbes(probingPools)
   }
 
-  /** Without a configuration, tells the waiting Services what is wrong. */
+  /** Reports the blocking error to the pending Services while there is no valid configuration. */
   *postpone(obstacle: string): Generator<void> {
     yield* this.#carryOutAll(this.#allocator.postpone(obstacle))
     this.#pacedStatuses.poke()
   }
 
-  /** Takes all problems of the configuration, and those of them that belong in the controller's ConfigurationState. */
+  /**
+   * Reports configuration problems: all of them as events, and `controllerProblems` in the controller's
+   * ConfigurationState.
+   */
   report(problems: readonly Problem[], own: readonly Problem[]): void {
     reportConfiguration(own, { ...this.#options, writer: this.#writer })
     this.#heldBack.report(problems)
   }
 
-  /** Decides on all changes; may be interrupted at each yield. */
+  /** Reconciles all queued Services and reservations. May be interrupted at each yield. */
   *work(): Generator<void> {
     this.#promises.advance()
     yield* this.#carryOutAll(this.#allocator.work())
@@ -206,19 +213,21 @@ export class Term {
     this.#pacedStatuses.poke()
   }
 
-  /** Resolves when all decisions so far are written. */
+  /** Resolves when all pending writes have completed. */
   async flushed(): Promise<void> {
     await Promise.all([this.#writer.flushed(), this.#promises.flushed()])
   }
 
-  /** Writes what is pending, and ends the term. */
+  /** Flushes the pending writes and ends the leadership term. */
   async close(): Promise<void> {
     this.#pacedStatuses.close()
     await this.flushed()
     this.drop()
   }
 
-  /** Ends the term immediately: another controller may lead now. */
+  /**
+   * Ends the leadership term immediately and drops pending writes, because another replica may already be the leader.
+   */
   drop(): void {
     this.#ended = true
     this.#orphans?.close()
@@ -243,7 +252,8 @@ export class Term {
     this.#options.allocations.onVerdict(service, verdict, this.#allocator.ledger)
     if (!verdict.lease) entry.announced = null
     const isNews = this.#statusWriter.sync(entry, desiredOf(verdict, entry.announced ?? entry.held.announced))
-    // A Service whose status already matches this verdict got its events from the previous leader, which has another log.
+    // If the status already matches, the previous leader has recorded the events. Warnings are still logged, because
+    // this replica has a separate log.
     const isTold = isFirst && !isNews
     const lost = lostBy(service, verdict)
     if (!isTold && !news.some(({ reason }) => reason === CLEARED)) this.#log.released(service.key, lost)
@@ -271,7 +281,10 @@ export class Term {
     this.#log.say(event, service.key, more)
   }
 
-  /** Writes only why this Service is left to another program. */
+  /**
+   * Writes the condition that explains why the Service is yielded to a competing controller, without changing its
+   * addresses.
+   */
   #leave(key: string, condition: Condition): void {
     const entry = this.#options.services.get(key)
     if (!entry) return
@@ -279,13 +292,13 @@ export class Term {
   }
 }
 
-/** What `service`, as it was before the verdict, does not keep. */
+/** Returns the addresses that the Service had before the allocation result and does not keep, with their pool. */
 function lostBy({ ingress, annotations }: Service, { lease }: Verdict): Pick<Holding, 'ips' | 'pool'> {
   const ips = ingress.flatMap(({ ip }) => (ip === '' || lease?.ips.includes(ip) ? [] : [ip]))
   return { ips, pool: annotations[ALLOCATED_FROM_POOL] ?? null }
 }
 
-/** What a Service holds after a verdict, and the code of its refusal, as fields of a log line. */
+/** Returns the addresses, pool and error code of an allocation result as log fields. */
 function fieldsOfVerdict({ lease, refusal }: Pick<Verdict, 'lease' | 'refusal'>): LogFields {
   return { ...(lease && { ips: lease.ips, pool: lease.pool }), ...(refusal && { code: refusal.code }) }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A Service that no node announces: its condition, one event, the leader's log and the metric say the same. */
+/** Tests that the condition, event, log line and metric of an unannounced Service agree. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { l2, pool } from '../../../test/model/objects.ts'
@@ -14,7 +14,7 @@ import { Controller } from './controller.ts'
 import { holdingOf } from './holding.ts'
 import { registerServiceMetrics } from './metrics.ts'
 
-/** Its time passes as fast as timers are set. */
+/** Creates a clock whose timers fire immediately and advance its time. */
 function hasty(): Clock {
   let nowMs = 0
   const after = (delayMs: number, fire: () => void) =>
@@ -34,7 +34,7 @@ const web: KubeObject = {
 const NO_SESSIONS = { all: [], isUnheard: false }
 const WHY = { reason: 'noEndpoints', message: 'default/web has no endpoint that can serve, on any node' } as const
 
-/** A controller that leads; no speaker announces anything before `announce` is called. */
+/** Starts a leading controller. No speaker announces anything until `announce` is called. */
 async function lead(api: MemoryObjects, clock = hasty()) {
   const lines: string[] = []
   const told: { hooks: AnnouncerHooks | null; isAnnounced: boolean; why: Unannounced | null } = {
@@ -89,7 +89,7 @@ async function until(isSo: () => boolean): Promise<void> {
   assert.ok(isSo())
 }
 
-test('a Service that no node announces has one event per change, and the next leader repeats none', async () => {
+test('Controller records one notAnnounced event per transition, and the next leader does not repeat it', async () => {
   const api = new MemoryObjects()
   api.apply(pool('a', ['192.0.2.0/24']), web)
   const { controller, lines, announce, counted } = await lead(api)
@@ -122,7 +122,7 @@ test('a Service that no node announces has one event per change, and the next le
   await next.controller.stop()
 })
 
-test('a Service that other clusters serve is no trouble', async () => {
+test('Controller does not report a Service that other clusters serve as unhealthy', async () => {
   const api = new MemoryObjects()
   api.apply(pool('a', ['192.0.2.0/24']), web)
   const { controller, announce, counted, told } = await lead(api)
@@ -140,7 +140,7 @@ test('a Service that other clusters serve is no trouble', async () => {
   await controller.stop()
 })
 
-test('the condition follows a change of the configuration', async () => {
+test('Controller updates the reason of the Announced condition after a configuration change', async () => {
   const clock = hasty()
   const never = { cancel: () => {} }
   const after: Clock['after'] = (delayMs, fire) => (delayMs > 60_000 ? never : clock.after(delayMs, fire))
@@ -156,7 +156,7 @@ test('the condition follows a change of the configuration', async () => {
 
 const report = (reason: string, message: string) => ({ notAnnounced: [{ reason, message, services: ['default/web'] }] })
 
-test('the leader copies what the speaker of a Node says; a dark address is only counted', async () => {
+test("Controller copies the reason that a Node's speaker reports, but reports a failed L2 probe only in metrics", async () => {
   const api = new MemoryObjects()
   const metadata = { labels: {}, annotations: {} }
   const stateOf = (node: string, status: object): KubeObject => {
@@ -173,7 +173,11 @@ test('the leader copies what the speaker of a Node says; a dark address is only 
     }),
   )
   await until(() => counted()?.includes('metallb_services_unannounced{reason="addressDark"} 1') === true)
-  assert.equal(conditionIn(api), null, 'anybody on a link can suppress an answer')
+  assert.equal(
+    conditionIn(api),
+    null,
+    'a failed probe must not set the condition, because any host on the link can suppress a reply',
+  )
   api.apply(
     stateOf('a', report('noPeer', 'no peer for <service> at <address>')),
     stateOf('nowhere', report('notOwner', 'made up')),

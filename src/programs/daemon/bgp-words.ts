@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Texts for the numbers of BGP, in the words that routers show. */
+/** Formats BGP values as text, using the notation of router CLIs. */
 import type { Capability, Open, Segment } from '../../bgp/codec/message.ts'
 import { formatIp } from '../../lib/ip.ts'
 
-/** Well-known communities 65535:x of IANA's registry, by x. */
+/** Names of the well-known BGP communities 65535:x in the IANA registry, keyed by x. */
 const WELL_KNOWN: ReadonlyMap<number, string> = new Map([
   [0, 'graceful-shutdown'],
   [1, 'accept-own'],
@@ -16,23 +16,29 @@ const WELL_KNOWN: ReadonlyMap<number, string> = new Map([
   [65_284, 'no-peer'],
 ])
 
-/** RFC 1997: `65000:100`, or the name of a well-known community. */
+/** Formats a BGP community as `65000:100`, or as its name if it is well known (RFC 1997). */
 export function communityText(value: number): string {
   const [high, low] = [value >>> 16, value & 0xffff]
   return (high === 65_535 ? WELL_KNOWN.get(low) : undefined) ?? `${high}:${low}`
 }
 
-/** A router ID, written like an IPv4 address. */
+/** Formats a BGP router ID in the dotted notation of an IPv4 address. */
 export function routerIdText(id: number): string {
   return formatIp({ family: 'ipv4', bits: BigInt(id) })
 }
 
-/** The AS number of the sender: the one of four octets if the OPEN has it (RFC 6793). */
+/**
+ * Returns the AS number of the sender of an OPEN message, preferring the four-octet AS capability if present (RFC
+ * 6793).
+ */
 export function asnOf({ asn, capabilities }: Open): number {
   return capabilities.find((one) => one.type === 'fourOctetAs')?.asn ?? asn
 }
 
-/** For example `65000 65000 {65001,65002}`: sets in braces, confederations in brackets; '' for an empty path. */
+/**
+ * Formats an AS_PATH, for example as `65000 65000 {65001,65002}`. Sets are in braces, and confederation segments in
+ * parentheses or brackets. Returns '' for an empty path.
+ */
 export function asPathText(segments: readonly Segment[]): string {
   return segments.map(segmentText).join(' ')
 }
@@ -50,7 +56,7 @@ function segmentText({ type, asns }: Segment): string {
   }
 }
 
-/** The name of a capability in an OPEN, with its values. */
+/** Formats a capability of a BGP OPEN message as its name followed by its values. */
 export function capabilityText(capability: Capability): string {
   switch (capability.type) {
     case 'multiprotocol':

@@ -1,17 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The metrics metallb_k8s_client_* of both daemons, with MetalLB's names: counts of the objects that they receive. */
+/**
+ * Exports the metallb_k8s_client_* metrics of the controller and the speaker under MetalLB's names. They describe the
+ * Kubernetes objects that the daemon receives.
+ */
 import type { Metrics } from '../../lib/metrics.ts'
 import type { Configuration } from './configuration.ts'
 
 export type ClientReadings = Readonly<{
-  /** Number of errors in these objects; each counts when it appears. */
+  /** Returns the cumulative number of errors in the received objects. Each error is counted when it first appears. */
   errors(): number
   configuration: Pick<Configuration, 'model' | 'problems' | 'problemsOf' | 'updates'>
-  /** The node of a speaker. Its errors are those of its ConfigurationState; a controller has all, for the alert. */
+  /**
+   * The node name, for a speaker, which reports only the errors of its ConfigurationState. The controller omits it and
+   * reports all errors, so that the alert covers them.
+   */
   node?: string
 }>
 
-/** Registers them. An alert on `config_stale_bool` fires while the last valid configuration replaces a wrong one. */
+/**
+ * Registers the metallb_k8s_client_* metrics. An alert on `config_stale_bool` fires while the last valid configuration
+ * is used instead of an invalid one.
+ */
 export function registerClientMetrics(metrics: Metrics, { errors, configuration, node }: ClientReadings): void {
   const problems = () => (node === undefined ? configuration.problems : configuration.problemsOf(node))
   metrics

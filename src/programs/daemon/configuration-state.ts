@@ -6,22 +6,24 @@ import { buildFindingDetails } from '../../advice/speaker-findings.ts'
 import { type Fields, fieldsOf, listAt } from '../../lib/unchecked.ts'
 
 /**
- * `type` of the condition; `summary` of the errors, '' without errors; `findings` about the node, one of each code;
- * `said`: the current status of the object.
+ * The input for building the status of a ConfigurationState. `type` is the type of the main condition. `summary` lists
+ * the errors and is '' if there are none. `findings` are the node's findings, at most one per code. `currentStatus` is
+ * the status that the object has now.
  */
 type Saying = Readonly<{
   type: string
   summary: string
   findings?: readonly Finding[]
-  /** Further fields of the status. Null, undefined and empty lists are left out. */
+  /** Additional status fields. Null, undefined and empty lists are omitted. */
   fields?: Fields
   said: Fields | null
   wallMs: number
 }>
 
 /**
- * The status that a ConfigurationState should have (metallb-crds); null if it is unchanged. `lastTransitionTime` is the
- * time of the transition; MetalLB writes the time of its last check. A finding has a condition as long as it lasts.
+ * Builds the desired status of a ConfigurationState (metallb-crds), or returns null if it equals the current status.
+ * `lastTransitionTime` is the time of the transition, whereas MetalLB writes the time of its last check. Each finding
+ * has a condition for as long as it persists.
  */
 export function nextConfigurationState({
   type,

@@ -36,29 +36,34 @@ const renewed = (object: KubeObject): KubeObject => ({
 })
 
 const CHANGES: [name: string, before: KubeObject | null, after: KubeObject, matters: boolean][] = [
-  ['a new pool', null, a, true],
-  ['the same pool again', a, structuredClone(a), false],
-  ['counters in a pool', a, { ...a, status: { assignedIPv4: 1 } }, false],
-  ['annotations and versions of a pool', a, renewed(a), false],
-  ['what a pool replaces', a, replacing(a, 'b'), true],
-  ['addresses of a pool', a, pool('a', ['192.0.2.0/25']), true],
-  ['labels of a pool', a, labelled(a, { tier: 'web' }), true],
-  ['an advertisement', l2('x'), l2('x', { interfaces: ['eth0'] }), true],
-  ['a heartbeat of a Node', ready('then'), ready('now'), false],
-  ['an address of a Node', ready('then'), ready('then', [{ type: 'InternalIP', address: '10.0.0.1' }]), true],
-  ['labels of a Node', node('n1'), node('n1', { rack: '7' }), true],
+  ['a pool is created', null, a, true],
+  ['a pool is applied again unchanged', a, structuredClone(a), false],
+  ['the status counters of a pool change', a, { ...a, status: { assignedIPv4: 1 } }, false],
+  ['the resourceVersion and an unrelated annotation of a pool change', a, renewed(a), false],
+  ['the metallb.io/replaces annotation of a pool changes', a, replacing(a, 'b'), true],
+  ['the addresses of a pool change', a, pool('a', ['192.0.2.0/25']), true],
+  ['the labels of a pool change', a, labelled(a, { tier: 'web' }), true],
+  ['an L2Advertisement changes', l2('x'), l2('x', { interfaces: ['eth0'] }), true],
+  ['a Node reports a heartbeat', ready('then'), ready('now'), false],
+  ['the addresses of a Node change', ready('then'), ready('then', [{ type: 'InternalIP', address: '10.0.0.1' }]), true],
+  ['the labels of a Node change', node('n1'), node('n1', { rack: '7' }), true],
   [
-    'a Node without network',
+    'a Node becomes NetworkUnavailable',
     node('n1'),
     node('n1', {}, { conditions: [{ type: 'NetworkUnavailable', status: 'True' }] }),
     true,
   ],
-  ['labels of a Namespace', namespace('x'), namespace('x', { team: 'a' }), true],
-  ['a Secret', core('Secret', 's', { data: { password: 'YQ==' } }), core('Secret', 's', { data: {} }), true],
-  ['a pool in the wrong namespace', null, metallb('IPAddressPool', 'a', {}, { namespace: 'default' }), true],
+  ['the labels of a Namespace change', namespace('x'), namespace('x', { team: 'a' }), true],
+  [
+    'the data of a Secret changes',
+    core('Secret', 's', { data: { password: 'YQ==' } }),
+    core('Secret', 's', { data: {} }),
+    true,
+  ],
+  ['a pool is created in the wrong namespace', null, metallb('IPAddressPool', 'a', {}, { namespace: 'default' }), true],
 ]
 for (const [name, before, after, matters] of CHANGES) {
-  test(`change of configuration: ${name}: ${matters ? 'read again' : 'nothing to do'}`, () => {
+  test(`ConfigStore ${matters ? 'needs a reload' : 'needs no reload'} when ${name}`, () => {
     const configuration = new Configuration(NAMESPACE)
     if (before) assert.equal(configuration.apply({ type: 'applied', object: before }), true)
     configuration.reload()
@@ -72,12 +77,12 @@ for (const [name, before, after, matters] of CHANGES) {
 
 const OTHERS: [name: string, object: KubeObject][] = [
   ['a Service', core('Service', 'web')],
-  ['a Secret of another namespace', core('Secret', 's', {}, { namespace: 'default' })],
-  ['a status object of ours', metallb('ServiceL2Status', 'l2-x', {})],
-  ['our ConfigurationState', metallb('ConfigurationState', 'controller', {})],
+  ['a Secret in another namespace', core('Secret', 's', {}, { namespace: 'default' })],
+  ['a ServiceL2Status', metallb('ServiceL2Status', 'l2-x', {})],
+  ['a ConfigurationState', metallb('ConfigurationState', 'controller', {})],
 ]
 for (const [name, object] of OTHERS) {
-  test(`not configuration: ${name}`, () => {
+  test(`ConfigStore does not treat ${name} as configuration`, () => {
     const configuration = new Configuration(NAMESPACE)
     configuration.reload()
     assert.equal(configuration.apply({ type: 'applied', object }), false)
@@ -85,26 +90,30 @@ for (const [name, object] of OTHERS) {
   })
 }
 
-/** Objects that an API server may hold: written before there was a schema, or under another one. */
+/** Invalid objects that an API server can hold because they were written without a schema or under a different one. */
 const MISTAKES: [name: string, object: KubeObject, field: string][] = [
   ['a pool without spec', { ...metallb('IPAddressPool', 'z', {}), spec: null }, 'spec'],
-  ['addresses that are one text', metallb('IPAddressPool', 'z', { addresses: '192.0.2.0/24' }), 'spec.addresses'],
-  ['an address that is a number', metallb('IPAddressPool', 'z', { addresses: [7] }), 'spec.addresses[0]'],
-  ['a list of nulls', l2('z', { ipAddressPools: [null] }), 'spec.ipAddressPools[0]'],
-  ['a spec that is a list', metallb('L2Advertisement', 'z', []), 'spec'],
-  ['a hold time in numbers', peer('z', { holdTime: 90 }), 'spec.holdTime'],
   [
-    'labels that are a list',
+    'a pool whose addresses are a string instead of a list',
+    metallb('IPAddressPool', 'z', { addresses: '192.0.2.0/24' }),
+    'spec.addresses',
+  ],
+  ['a pool address that is a number', metallb('IPAddressPool', 'z', { addresses: [7] }), 'spec.addresses[0]'],
+  ['a list of pool names that contains null', l2('z', { ipAddressPools: [null] }), 'spec.ipAddressPools[0]'],
+  ['a spec that is a list', metallb('L2Advertisement', 'z', []), 'spec'],
+  ['a holdTime that is a number', peer('z', { holdTime: 90 }), 'spec.holdTime'],
+  [
+    'matchLabels that are a list',
     bgp('z', { serviceSelectors: [{ matchLabels: ['a'] }] }),
     'spec.serviceSelectors[0].matchLabels',
   ],
-  ['communities in a map', metallb('Community', 'z', { communities: { vip: '1:2' } }), 'spec.communities'],
-  ['an interval in words', profile('z', { receiveInterval: 'fast' }), 'spec.receiveInterval'],
+  ['communities that are a map', metallb('Community', 'z', { communities: { vip: '1:2' } }), 'spec.communities'],
+  ['a BFD interval that is a string', profile('z', { receiveInterval: 'fast' }), 'spec.receiveInterval'],
 ]
 const errorsOf = ({ problems }: Configuration) => problems.filter(({ severity }) => severity === 'error')
 
 for (const [name, object, field] of MISTAKES) {
-  test(`a structure that no schema checked: ${name}`, () => {
+  test(`ConfigStore reports a schema error and keeps the last valid configuration for ${name}`, () => {
     const configuration = new Configuration(NAMESPACE)
     configuration.apply({ type: 'applied', object: a })
     assert.ok(configuration.reload())
@@ -116,7 +125,8 @@ for (const [name, object, field] of MISTAKES) {
       errorsOf(configuration).map((problem) => [problem.object.name, problem.field]),
       [['z', field]],
     )
-    const inUse = { ...configuration.model, heldPools: [] } // what the pools would be is told, too
+    // The model also lists the pending pools, which are not compared.
+    const inUse = { ...configuration.model, heldPools: [] }
     assert.deepEqual(inUse, model, 'the last valid configuration stays in use')
     configuration.apply({ type: 'applied', object: structuredClone(object) })
     assert.equal(configuration.stale, false)
@@ -126,7 +136,7 @@ for (const [name, object, field] of MISTAKES) {
   })
 }
 
-test('null is no value, and a status that makes no sense is none of the configuration', () => {
+test('ConfigStore treats null fields as unset and ignores a malformed status', () => {
   const configuration = new Configuration(NAMESPACE)
   const object = pool('z', ['192.0.2.0/24'], { autoAssign: null, serviceAllocation: null })
   configuration.apply({ type: 'applied', object: { ...object, status: 'full' } })
@@ -135,7 +145,7 @@ test('null is no value, and a status that makes no sense is none of the configur
   assert.equal(configuration.model?.pools[0]?.autoAssign, true)
 })
 
-test('the uid of an object is at hand for events, as long as the object is', () => {
+test('ConfigStore.getUid returns the uid of an object until the object is deleted', () => {
   const configuration = new Configuration(NAMESPACE)
   const ref = { kind: 'BGPPeer', namespace: NAMESPACE, name: 'tor' }
   const tor = peer('tor')
@@ -145,7 +155,7 @@ test('the uid of an object is at hand for events, as long as the object is', () 
   assert.equal(configuration.uidOf(ref), 'u')
   assert.equal(configuration.uidOf({ ...ref, name: 'spine' }), undefined)
   configuration.apply({ type: 'applied', object: { ...object, spec: { myASN: 'many' } } })
-  assert.equal(configuration.uidOf(ref), 'u', 'also while it is invalid')
+  assert.equal(configuration.uidOf(ref), 'u', 'the uid is also available while the object is invalid')
   configuration.apply({ type: 'deleted', object })
   assert.equal(configuration.uidOf(ref), undefined)
 })
@@ -155,7 +165,7 @@ function take(configuration: Configuration, ...objects: readonly KubeObject[]) {
   return configuration.reload()
 }
 
-test('while the configuration is in error, Nodes are followed all the same, and so are advertisements for them', () => {
+test('ConfigStore applies Node changes to the model and its advertisements while the pools are invalid', () => {
   const configuration = new Configuration(NAMESPACE)
   const adsFor = () => [...(configuration.model?.l2ByPool.get('a')?.[0]?.nodes ?? [])].toSorted()
   assert.ok(take(configuration, a, l2('x'), node('n1')))
@@ -181,7 +191,7 @@ test('while the configuration is in error, Nodes are followed all the same, and 
 const torFor = (name: string, label: string) =>
   peer(name, { peerAddress: '10.0.0.1', nodeSelectors: [{ matchLabels: { [label]: 'y' } }] })
 
-test('a Node may bring the error itself, and another one is excluded all the same', () => {
+test('ConfigStore applies the exclusion of a Node while the labels of another Node cause a peer conflict', () => {
   const configuration = new Configuration(NAMESPACE)
   assert.ok(take(configuration, torFor('t1', 'a'), torFor('t2', 'b'), node('n1', { a: 'y' }), node('n2', { b: 'y' })))
   take(configuration, node('n2', { a: 'y', b: 'y' }))
@@ -191,7 +201,7 @@ test('a Node may bring the error itself, and another one is excluded all the sam
   assert.equal(configuration.model?.peers.length, 2)
 })
 
-test('without any valid configuration, Nodes alone make none', () => {
+test('ConfigStore builds no model from Nodes alone if the pools were never valid', () => {
   const configuration = new Configuration(NAMESPACE)
   const [, object] = MISTAKES[0] ?? []
   assert(object)
@@ -204,13 +214,16 @@ const NODES = [node('n1'), node('n2')]
 const SOUND = [a, l2('all'), bgp('all'), peer('tor', { nodeSelectors: [host('n1')] })]
 const odd = { nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Equals' }] }] }
 
-/** An object with an error; the text if there was a valid configuration before; the text if there was none. */
+/**
+ * Each case has an invalid object, the expected warning if a valid configuration existed before, and the expected
+ * warning if none did.
+ */
 const HELD: [name: string, wrong: KubeObject, stays: string, lacks: string][] = [
-  ['a pool', pool('b', []), 'the pools stay as they were', 'no pools are in use'],
-  ['an L2Advertisement', l2('z', odd), 'Layer 2 stays as it was', 'nothing is announced on Layer 2'],
-  ['a BGPAdvertisement', bgp('z', odd), 'BGP stays as it was', 'nothing is announced by BGP'],
+  ['pool', pool('b', []), 'the pools stay as they were', 'no pools are in use'],
+  ['L2Advertisement', l2('z', odd), 'Layer 2 stays as it was', 'nothing is announced on Layer 2'],
+  ['BGPAdvertisement', bgp('z', odd), 'BGP stays as it was', 'nothing is announced by BGP'],
   [
-    'a BGPPeer of one node',
+    'BGPPeer for one node',
     peer('tor', { nodeSelectors: [host('n1')], bfdProfile: 'none' }),
     'BGP on n1 stays as it was',
     'nothing is announced by BGP on n1',
@@ -218,10 +231,10 @@ const HELD: [name: string, wrong: KubeObject, stays: string, lacks: string][] = 
 ]
 for (const [name, wrong, stays, lacks] of HELD) {
   const part = partOf(wrong) ?? 'pools'
-  test(`what ${name} with an error holds back is said, and is an obstacle only where nothing was valid before`, () => {
+  test(`ConfigStore warns about an invalid ${name} and returns a blocking error only if there is no last valid version`, () => {
     const first = () => configuration.problems[0]?.message
     let configuration = new Configuration(NAMESPACE)
-    assert.equal(configuration.obstacle('n1', [part]), '', 'nothing is read yet')
+    assert.equal(configuration.obstacle('n1', [part]), '', 'nothing has been loaded yet')
     take(configuration, ...SOUND, ...NODES)
     take(configuration, wrong)
     assert.deepEqual([first(), configuration.obstacle('n1', [part])], [`${stays}, because of an error`, null])
@@ -235,11 +248,11 @@ for (const [name, wrong, stays, lacks] of HELD) {
       others.map((other) => configuration.obstacle('n1', [other])),
       [null, null],
     )
-    assert.equal(configuration.obstacle('n2') === null, name === 'a BGPPeer of one node')
+    assert.equal(configuration.obstacle('n2') === null, name === 'BGPPeer for one node')
   })
 }
 
-test('the last valid configuration knows which pools and peers replace others', () => {
+test('ConfigStore.restoreLastGood preserves the metallb.io/replaces annotations of pools and peers', () => {
   const objects = [node('n1'), a, replacing(pool('b', ['192.0.2.0/25']), 'a'), peer('p'), replacing(peer('q'), 'p')]
   const [first, next] = [new Configuration(NAMESPACE), new Configuration(NAMESPACE)]
   for (const object of objects) first.apply({ type: 'applied', object })
@@ -253,22 +266,22 @@ test('the last valid configuration knows which pools and peers replace others', 
   )
 })
 
-/** [name, an object with an error, whose ConfigurationState says so] */
+/** Each case has a name, an invalid object, and the components whose ConfigurationState reports the error. */
 const CONCERNED: readonly (readonly [string, KubeObject, string])[] = [
-  ['a BGPPeer for one node', peer('p', { bfdProfile: 'none', nodeSelectors: [host('n2')] }), 'n2'],
-  ['the same, invalid by its schema', peer('p', { myASN: 'x', nodeSelectors: [host('n2')] }), 'n2'],
-  ['a BGPPeer for no node', peer('p', { bfdProfile: 'none', nodeSelectors: [host('n9')] }), ''],
-  ['a BGPPeer for all nodes', peer('p', { bfdProfile: 'none' }), 'n1 n2'],
-  ['a BGPAdvertisement for one node', bgp('x', { communities: ['none'], nodeSelectors: [host('n1')] }), 'n1'],
+  ['a BGPPeer that selects one node', peer('p', { bfdProfile: 'none', nodeSelectors: [host('n2')] }), 'n2'],
+  ['the schema of a BGPPeer that selects one node', peer('p', { myASN: 'x', nodeSelectors: [host('n2')] }), 'n2'],
+  ['a BGPPeer that selects no node', peer('p', { bfdProfile: 'none', nodeSelectors: [host('n9')] }), ''],
+  ['a BGPPeer that selects all nodes', peer('p', { bfdProfile: 'none' }), 'n1 n2'],
+  ['a BGPAdvertisement that selects one node', bgp('x', { communities: ['none'], nodeSelectors: [host('n1')] }), 'n1'],
   [
-    'an L2Advertisement, which holds back all nodes',
+    'an L2Advertisement, which affects all nodes',
     l2('x', { ipAddressPools: ['a', 'a'], nodeSelectors: [host('n1')] }),
     'n1 n2',
   ],
   ['a pool', pool('b', ['x']), 'controller n1 n2'],
 ]
 for (const [name, wrong, expected] of CONCERNED) {
-  test(`whom an error concerns: ${name}`, () => {
+  test(`ConfigStore reports to the affected components only: error in ${name}`, () => {
     const configuration = new Configuration(NAMESPACE)
     for (const object of [node('n1'), node('n2'), a, wrong]) configuration.apply({ type: 'applied', object })
     configuration.reload()
@@ -283,6 +296,6 @@ for (const [name, wrong, expected] of CONCERNED) {
       ['n1', 'n2'].filter((one) => isStale({ node: one })),
       concerned.filter(Boolean),
     )
-    assert.ok(isStale({}), 'the controller raises the alert for each error')
+    assert.ok(isStale({}), 'the controller sets the stale-config metric for every error')
   })
 }

@@ -15,11 +15,13 @@ import { validFrom } from './last-valid.ts'
 import { HELD_BACK } from './problem-log.ts'
 
 /**
- * The objects that make up the configuration, and the model in use. An error holds back only the part that its object
- * belongs to: that part keeps its last valid version while the others follow their objects (model/compose.ts).
+ * Stores the configuration objects and builds the model that is in use. An error affects only the part of the
+ * configuration (pools, Layer 2 or BGP) to which its object belongs: that part keeps its last valid version, while the
+ * other parts are updated (model/compose.ts).
  *
- * Objects in an API server were checked by the CRDs of the day on which they were written, perhaps MetalLB's, or by
- * none. So this class checks the structure of every object, whatever its source; the model relies on it.
+ * Objects in an API server were validated by the CRDs that were installed when they were written, which may be
+ * MetalLB's, or not at all. This class therefore validates every object against the schema regardless of its source,
+ * and the model relies on that.
  */
 export class Configuration {
   readonly #objects = new Map<string, Structure>()
@@ -27,16 +29,19 @@ export class Configuration {
   #stale = true
   #inUse: Composition = NOTHING
   #problems: readonly Problem[] = []
-  /** The last result of `problemsOf`, which each turn of a daemon asks for. */
+  /** The cached result of `listReportedProblems`, which a daemon calls on every sync. */
   #own: Readonly<{ node: string | null; problems: readonly Problem[] }> | null = null
   #updates = 0
 
-  /** `namespace` is the one whose metallb.io objects count, usually metallb-system; `here` is the rest of the scope. */
+  /**
+   * Creates an empty store. Only metallb.io objects in `namespace`, usually metallb-system, take effect. `options` are
+   * the remaining options for loading the configuration.
+   */
   constructor(namespace: string, here: Omit<Scope, 'namespace'> = {}) {
     this.#scope = { namespace, ...here }
   }
 
-  /** Takes the event. Returns false if the object is not part of the configuration. */
+  /** Applies a watch event to the store. Returns false if the object is not part of the configuration. */
   apply({ type, object }: ObjectEvent): boolean {
     this.#updates++
     if (!isConfiguration(object, this.#scope.namespace)) return false
@@ -50,29 +55,33 @@ export class Configuration {
     return true
   }
 
-  /** Number of events so far, about any object. */
+  /** The number of watch events received so far, for objects of any kind. */
   get updates(): number {
     return this.#updates
   }
 
-  /** True if something that the model reads has changed since the last reload. */
+  /** Whether a field that the model reads has changed since the last reload. */
   get stale(): boolean {
     return this.#stale
   }
 
-  /** The current objects, as far as they are valid by their schema. */
+  /** The current configuration objects that pass schema validation. */
   get objects(): readonly KubeObject[] {
     return [...this.#objects.values()].flatMap((structure) => (structure.ok ? structure.object : []))
   }
 
-  /** Problems of the current objects, and which parts stay as they were because of them. */
+  /**
+   * The problems of the current objects, plus a warning for each part of the configuration that is stale because of
+   * them.
+   */
   get problems(): readonly Problem[] {
     return this.#problems
   }
 
   /**
-   * The problems for the ConfigurationState of the speaker on this node, or (null) of the controller. As in MetalLB, a
-   * speaker leaves out errors in BGP objects for other nodes, and the controller speaks only of pools and Communities.
+   * Returns the problems to report in the ConfigurationState of the speaker on `node`, or of the controller if `node`
+   * is null. As in MetalLB, a speaker omits errors in BGP objects that select only other nodes, and the controller
+   * reports only on pools and Communities.
    */
   problemsOf(node: string | null): readonly Problem[] {
     if (this.#own?.node === node) return this.#own.problems
@@ -91,30 +100,31 @@ export class Configuration {
     return part !== 'bgp' || !object || !own || nodesOf(object, new Map([[node, parseNode(own)]])).has(node)
   }
 
-  /** The current object, as far as it can be read. */
+  /** Returns the current object, or its readable remainder if it failed schema validation. */
   #objectAt({ kind, namespace, name }: ObjectRef): KubeObject | undefined {
     const structure = this.#objects.get(keyOf(kind, namespace, name))
     return structure && (structure.ok ? structure.object : structure.rest)
   }
 
-  /** The model in use; null until there were valid pools. */
+  /** The configuration model in use; null until the pools have been valid once. */
   get model(): Model | null {
     return this.#inUse.model
   }
 
-  /** The parts that do not follow the current objects. */
+  /** The parts of the configuration that do not reflect the current objects because of errors. */
   get held(): readonly Held[] {
     return this.#inUse.held
   }
 
-  /** The last valid version of each part. */
+  /** The last valid version of each part of the configuration. */
   get valid(): Valid {
     return this.#inUse.valid
   }
 
   /**
-   * Why one of these parts has nothing on this node (null: on some node): the first error, in words, or '' while
-   * nothing is read. Null if each part has something, which may be its last valid version.
+   * Returns the error that leaves one of `parts` without any usable configuration on `node` (null: on any node). The
+   * result is the message of the first error, or '' before the first load. Returns null if every part has a usable
+   * version, which may be its last valid one.
    */
   obstacle(node: string | null, parts: readonly ModelPart[] = PARTS): string | null {
     const lacking = this.#inUse.held.find(({ part, nodes, hasStandIn }) => {
@@ -123,12 +133,15 @@ export class Configuration {
     return lacking ? obstacleTo(lacking.part, this.#problems) : null
   }
 
-  /** The one whose metallb.io objects count. */
+  /** The namespace whose metallb.io objects take effect. */
   get namespace(): string {
     return this.#scope.namespace
   }
 
-  /** What would be in use with these objects, of which some may replace current ones. Nothing changes. */
+  /**
+   * Returns the configuration that would be in use if the `changed` objects were created or updated. Does not modify
+   * the store.
+   */
   composedWith(changed: readonly KubeObject[]): Composition {
     const keys = new Set(changed.map(keyOfObject))
     const kept = this.objects.filter((object) => !keys.has(keyOfObject(object)))
@@ -136,14 +149,14 @@ export class Configuration {
     return composeModel({ objects: [...kept, ...changed], unusable }, this.#inUse.valid, this.#scope)
   }
 
-  /** The uid of the current object; undefined if there is none, or if a file holds it. */
+  /** Returns the uid of a configuration object, or undefined if it does not exist or was loaded from a file. */
   uidOf(ref: ObjectRef): string | undefined {
     return this.#objectAt(ref)?.metadata.uid
   }
 
   /**
-   * Takes the valid configuration that an earlier process left (`textOf`), for the parts that have had no valid version
-   * since. Call it when all objects are there.
+   * Restores the last valid configuration that an earlier process saved with `serializeLastGoodConfig`. It applies only
+   * to parts that have not been valid since this process started. Call it after the initial sync of all objects.
    */
   recall(text: string): void {
     const kept = validFrom(text, this.objects, this.#scope)
@@ -157,7 +170,7 @@ export class Configuration {
     this.#stale = true
   }
 
-  /** Reads all objects again and returns the model in use. */
+  /** Rebuilds the model from all current objects and returns the model in use. */
   reload(): Model | null {
     const structures = [...this.#objects.values()]
     this.#inUse = this.composedWith([])
@@ -168,7 +181,10 @@ export class Configuration {
     return model
   }
 
-  /** Ignores the status, which this program writes, and the errors of objects in a wrong namespace. */
+  /**
+   * Validates an object against its schema. Ignores the status, which the daemons write, and the errors of objects in
+   * the wrong namespace.
+   */
   #check(object: KubeObject): Structure {
     if (!object.apiVersion.startsWith('metallb.io/')) return { ok: true, object, problems: [] }
     const { status: _, ...said } = object
@@ -179,15 +195,15 @@ export class Configuration {
   }
 }
 
-/** An invalid object with its uid, so that an event can be about it. */
+/** Copies the uid into an invalid object, so that an Event can refer to it. */
 function identified(structure: Structure & { ok: false }, { metadata: { uid } }: KubeObject): Structure {
   const { rest } = structure
   return uid === undefined ? structure : { ...structure, rest: { ...rest, metadata: { ...rest.metadata, uid } } }
 }
 
 /**
- * What the model reads. Each counter that the controller writes into a pool, and each heartbeat of a kubelet, comes back
- * as an event; these events must not make a daemon check all Services again.
+ * Extracts the fields of an object that the model reads. Every pool counter that the controller writes and every
+ * kubelet heartbeat comes back as a watch event, and those events must not make a daemon reconcile all Services again.
  */
 function essenceOf(structure: Structure): unknown {
   if (!structure.ok) return [structure.problems, structure.rest]

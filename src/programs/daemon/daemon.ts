@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What all daemons do alike from start to end. Each has its own parts in its main.ts. */
+/**
+ * Implements the startup and shutdown steps that all daemons share. Each daemon wires its specific components in its
+ * main.ts.
+ */
 import { once } from 'node:events'
 import { setFlagsFromString } from 'node:v8'
 import type { KubeApi } from '../../kube/api.ts'
@@ -16,47 +19,52 @@ import { registerProcessMetrics } from '../listeners/process-metrics.ts'
 import { Readiness } from '../listeners/readiness.ts'
 import { openRunDirectory, type RunDirectory } from '../listeners/run-directory.ts'
 
-/** `fleet` is the fleet controller. Sockets, metrics and objects in the cluster have these names. */
+/** The name of a daemon, as used in socket names, metrics and Kubernetes objects. `fleet` is the fleet controller. */
 export type DaemonName = 'controller' | 'speaker' | 'fleet'
 
-/** Namespace whose metallb.io objects count in a directory of manifests, unless a flag names another. */
+/** The namespace whose metallb.io objects take effect in a directory of manifests, unless a flag specifies another. */
 export const DEFAULT_NAMESPACE = 'metallb-system'
-/** Time limit for the whole shutdown, even if the API server is unavailable; the Pod has ten seconds. */
+/**
+ * Timeout in milliseconds for the whole shutdown of a daemon, even if the API server is unavailable. The Pod's
+ * termination grace period is 10 s.
+ */
 export const FAREWELL_MS = 8000
 
 /**
- * How long each program starts. By then it has read and decided thousands of Services, and the fleet controller has also
- * probed for some time: the compiled code of probes takes a third less processor time.
+ * Warm-up time of each daemon in milliseconds, after which low-memory mode is enabled. By then the daemon has read and
+ * reconciled thousands of Services. The fleet controller has also run probes for a while, because optimized probe code
+ * uses a third less CPU time.
  */
 const STARTED_MS: Readonly<Record<DaemonName, number>> = { controller: 5000, speaker: 5000, fleet: 30_000 }
 
-/** What every daemon has before its own parts. */
+/** The shared infrastructure of a daemon: logging, metrics, readiness and HTTP servers. */
 export type DaemonBase = Readonly<{
   clock: Clock
-  /** The history records it. */
+  /** The logger. Its entries are also written to the flight recorder. */
   log: Log
   history: History
   metrics: Metrics
   readiness: Readiness
   directory: RunDirectory
-  /** False on a directory of manifests. */
+  /** False if the daemon reads a directory of manifests instead of an API server. */
   isInCluster: boolean
-  /** What the listeners read; null until it exists. */
+  /** The objects that the HTTP servers use. Each is null until the daemon has created it. */
   shown: { documents: Documents | null; orders: Orders | null; api: KubeApi | null }
-  /** Returns one message for each TCP port of a speaker that another program uses. */
+  /** Returns one message for each TCP port of a speaker that another process is using. */
   portConflicts: () => readonly string[]
   /** Resolves on the first SIGTERM or SIGINT. */
   stopped: Promise<void>
-  /** Closes the listeners and the history. */
+  /** Closes the HTTP servers and the flight recorder. */
   close(): Promise<void>
 }>
 
-/** A part that is started and stopped. */
+/** A component with asynchronous start and stop methods. */
 export type Startable = Readonly<{ start(): Promise<void>; stop(): Promise<void> }>
 
 /**
- * Opens the log and the listeners. They open first, because the kubelet asks while a file is unusable. Throws Fault for a
- * wrong flag, for a port in use (except in a speaker), and `noAddon`.
+ * Sets up logging, metrics and the HTTP servers of a daemon. The servers start first, because the kubelet probes the
+ * daemon even while a required file is unusable. Throws an OperationalError for an invalid flag, for a port in use
+ * (except in a speaker), or with code `noAddon`.
  */
 export async function openDaemon(
   program: DaemonName,
@@ -94,13 +102,19 @@ export async function openDaemon(
   return { ...base, history, isInCluster, shown, portConflicts: listeners.portConflicts, stopped, close }
 }
 
-/** Node prints its own warnings as plain text, which log pipelines that expect JSON lines cannot parse. */
+/**
+ * Redirects Node.js process warnings to the log. Node.js prints them as plain text, which log pipelines that expect
+ * JSON lines cannot parse.
+ */
 function logProcessWarnings(log: Log): void {
   process.removeAllListeners('warning')
   process.on('warning', ({ name, message }) => log.warn(`Node.js ${name}: ${message}`))
 }
 
-/** Runs the daemon's own part until a signal comes, which also ends a start that waits for the API server. */
+/**
+ * Starts a daemon's main component and stops it on SIGTERM or SIGINT. A signal also interrupts a start that is still
+ * waiting for the API server.
+ */
 export async function runUntilStopped({ stopped, readiness }: DaemonBase, part: Startable): Promise<void> {
   await Promise.race([part.start(), stopped])
   await stopped
@@ -108,7 +122,10 @@ export async function runUntilStopped({ stopped, readiness }: DaemonBase, part: 
   await part.stop()
 }
 
-/** A second signal ends the process at once, as people expect. */
+/**
+ * Resolves on the first SIGTERM or SIGINT and removes the handlers, so that a second signal terminates the process
+ * immediately.
+ */
 async function stopSignal(log: Log): Promise<void> {
   const abort = new AbortController()
   const asked = (['SIGTERM', 'SIGINT'] as const).map(async (name) => {
@@ -122,8 +139,8 @@ async function stopSignal(log: Log): Promise<void> {
 }
 
 /**
- * Turns off V8's optimising compilers and makes it collect garbage sooner. Code that is compiled by then stays as it
- * is; a daemon that goes on compiling takes more memory every hour.
+ * Disables V8's optimizing compilers and makes it collect garbage sooner. Code that is already compiled stays
+ * optimized. A daemon that keeps compiling uses more memory every hour.
  */
 export function saveMemory(): void {
   for (const compiler of ['turbofan', 'maglev']) setFlagsFromString(`--no-${compiler}`)

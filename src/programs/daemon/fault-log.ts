@@ -2,21 +2,24 @@
 import type { Log } from '../../lib/log.ts'
 import type { LogFields } from '../../lib/log-fields.ts'
 
-/** What the message of a KubeFault begins with. Requests of one loop fail in turn, for one reason. */
+/**
+ * Matches the method and path at the start of a KubeError message. Different requests of one retry loop often fail for
+ * the same reason.
+ */
 const REQUEST = /^[A-Z]+ \S+: /
 
-/** The reason in the message of a KubeFault. */
+/** Removes the HTTP method and path from the message of a KubeError, leaving only the reason. */
 export function withoutRequest(message: string): string {
   return message.replace(REQUEST, '')
 }
 
-/** Logs the faults of a loop that tries again: a new reason as a warning, and the same one again for debugging. */
+/** Logs the errors of a retry loop: a new reason at warning level, and a repeated reason at debug level. */
 export class FaultLog {
   readonly #log: Log
   readonly #sentence: string
   #reason = ''
 
-  /** `sentence` says what failed. */
+  /** Creates a logger for one retry loop. `description` states which operation failed. */
   constructor(log: Log, sentence: string) {
     this.#log = log
     this.#sentence = `${sentence}, will be retried`
@@ -29,7 +32,7 @@ export class FaultLog {
     at?.(this.#sentence, { ...fields, error: message })
   }
 
-  /** The work has succeeded, so the next fault is news. */
+  /** Records that the operation succeeded, so that the next error is logged as a warning again. */
   solved(): void {
     this.#reason = ''
   }

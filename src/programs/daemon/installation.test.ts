@@ -12,7 +12,9 @@ const POOLS = definition('ipaddresspools')
 const MADE = '2026-01-01T00:00:00Z'
 const OBJECT_MADE = '2026-01-01T00:00:01Z'
 
-/** The state of an object in the API server: its creation and deletion times, or why it cannot be read. */
+/**
+ * The state of an object in the fake API server: its creation and deletion times, or the error that reading it returns.
+ */
 type Answer = Readonly<{ creationTimestamp: string; deletionTimestamp?: string }> | KubeFaultCode
 const GOING = { creationTimestamp: MADE, deletionTimestamp: '2026-02-01T00:00:00Z' }
 
@@ -38,29 +40,39 @@ function open(answers: Record<string, Answer>) {
   return { answers, asked, installation, look, clock }
 }
 
-/** What changed since the start, and the reason that is then found for a missing IPAddressPool. */
+/**
+ * Each case has a change made after startup, and the deletion cause that is then expected for a missing IPAddressPool.
+ */
 const ROWS: readonly [name: string, change: Record<string, Answer>, why: string | null][] = [
-  ['somebody deleted it', {}, null],
-  ['its definition is being deleted', { [POOLS]: GOING }, 'the definition ipaddresspools.metallb.io is being deleted'],
-  ['its definition is gone', { [POOLS]: 'notFound' }, 'the definition ipaddresspools.metallb.io is gone'],
-  ['rights are gone', { [POOLS]: 'forbidden' }, 'the definition ipaddresspools.metallb.io may not be read any more'],
+  ['the CRD and the namespace are intact', {}, null],
+  ['its CRD is being deleted', { [POOLS]: GOING }, 'the definition ipaddresspools.metallb.io is being deleted'],
+  ['its CRD no longer exists', { [POOLS]: 'notFound' }, 'the definition ipaddresspools.metallb.io is gone'],
   [
-    'so is our account',
+    'the RBAC permissions were removed',
+    { [POOLS]: 'forbidden' },
+    'the definition ipaddresspools.metallb.io may not be read any more',
+  ],
+  [
+    'the ServiceAccount was deleted',
     { [POOLS]: 'unauthorized' },
     'the definition ipaddresspools.metallb.io may not be read any more',
   ],
-  ['our namespace is being deleted', { [NAMESPACE]: GOING }, 'the namespace metallb-system is being deleted'],
-  ['our namespace is gone', { [NAMESPACE]: 'notFound' }, 'the namespace metallb-system is gone'],
-  ['the definition of another kind is being deleted', { [definition('communities')]: GOING }, null],
+  ['the namespace is being deleted', { [NAMESPACE]: GOING }, 'the namespace metallb-system is being deleted'],
+  ['the namespace no longer exists', { [NAMESPACE]: 'notFound' }, 'the namespace metallb-system is gone'],
+  ['the CRD of another kind is being deleted', { [definition('communities')]: GOING }, null],
   [
-    'its definition was made anew meanwhile',
+    'its CRD was recreated',
     { [POOLS]: { creationTimestamp: '2026-01-01T00:02:00Z' } },
     'the definition ipaddresspools.metallb.io was made anew',
   ],
-  ['clocks of two API servers differ', { [POOLS]: { creationTimestamp: '2026-01-01T00:00:30Z' } }, null],
+  [
+    'its CRD appears newer only because of clock skew',
+    { [POOLS]: { creationTimestamp: '2026-01-01T00:00:30Z' } },
+    null,
+  ],
 ]
 for (const [name, change, why] of ROWS) {
-  test(`why a pool is gone: ${name}`, async () => {
+  test(`CrdPresenceChecker classifies the deletion of a pool when ${name}`, async () => {
     const { answers, installation, look, clock } = open({})
     installation.begin()
     await clock.advance(0)
@@ -69,7 +81,7 @@ for (const [name, change, why] of ROWS) {
   })
 }
 
-test('what we were never allowed to read says nothing; the other one does', async () => {
+test('CrdPresenceChecker ignores CRDs that it was never allowed to read but still checks the namespace', async () => {
   const { answers, look } = open({ [POOLS]: 'forbidden' })
   assert.equal(await look('IPAddressPool'), null)
   assert.equal(await look('L2Advertisement'), null)
@@ -77,7 +89,7 @@ test('what we were never allowed to read says nothing; the other one does', asyn
   assert.equal(await look('L2Advertisement'), 'the namespace metallb-system is being deleted')
 })
 
-test('an API server that refuses everybody while it starts has not taken our rights', async () => {
+test('CrdPresenceChecker does not mistake denials from a starting API server for missing permissions', async () => {
   const { answers, installation, look, clock } = open({ [POOLS]: 'forbidden', [NAMESPACE]: 'forbidden' })
   installation.begin()
   await clock.advance(2000)
@@ -87,12 +99,12 @@ test('an API server that refuses everybody while it starts has not taken our rig
   assert.notEqual(await look('IPAddressPool'), null)
 })
 
-test('an object whose age is not known, as in a last known state, went by a decision where all stands', async () => {
+test('CrdPresenceChecker treats the deletion of an object without a creation time as deliberate if the CRD and namespace exist', async () => {
   const { look } = open({ [POOLS]: { creationTimestamp: '2026-01-01T09:00:00Z' } })
   assert.equal(await look('IPAddressPool', ''), null)
 })
 
-test('an API server that does not answer is waited for; many kinds are one look', async () => {
+test('CrdPresenceChecker retries while the API server is unavailable and reads each CRD once per check', async () => {
   const { answers, asked, installation, clock } = open({})
   installation.begin()
   await clock.advance(0)
@@ -101,7 +113,7 @@ test('an API server that does not answer is waited for; many kinds are one look'
   const looked = installation.look(['IPAddressPool', 'IPAddressPool', 'BGPPeer'])
   await clock.advance(3000)
   const tries = asked.filter((path) => path === POOLS).length
-  assert.ok(tries >= 3 && tries <= 6, `${tries} tries in 3 s`)
+  assert.ok(tries >= 3 && tries <= 6, `${tries} attempts in 3 s`)
   answers[POOLS] = GOING
   await clock.advance(30_000)
   const judge = await looked

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks what the configuration's objects depend on: the definitions (CRDs) of their kinds, and our own namespace. When
- * one of these is deleted, its objects are deleted one after the other, though nobody decided to delete them.
+ * Checks that the CRDs of the configuration objects and the daemon's namespace still exist. Deleting one of them
+ * cascades to its objects one by one, although no user chose to delete those objects.
  */
 import { type KubeApi, KubeFault } from '../../kube/api.ts'
 import { pauseMs } from '../../kube/backoff.ts'
@@ -26,26 +26,34 @@ export type InstallationOptions = Readonly<{
 }>
 
 /**
- * Why an object of this kind is gone though nobody decided to delete it; null if somebody did. `madeAt` is its
- * creationTimestamp, '' if unknown.
+ * Returns the cause of a cascading deletion of an object of this kind, or null if the object was deleted deliberately.
+ * `createdAt` is the object's creationTimestamp, or '' if unknown.
  */
 export type Judge = (kind: string, madeAt: string) => string | null
 
-/** A definition, or the namespace. */
+/** A CRD or namespace whose deletion cascades to configuration objects. */
 type Ground = Readonly<{ what: string; path: string }>
-/** `why`: the reason why it no longer stands, or null; `since`: its creationTimestamp. */
+/**
+ * The observed state of a CRD or namespace. `reason` describes why it is no longer usable, or is null if it is intact.
+ */
 type Finding = Readonly<{ what: string; why: string | null; since: string }>
 
 const POOLS = groundOf(IP_ADDRESS_POOLS)
 const DEFINITIONS: ReadonlyMap<string, Ground> = new Map(
   [...CONFIGURATION, GLOBAL_SERVICES].map((resource) => [resource.kind, groundOf(resource)]),
 )
-/** Timeout of a request. */
+/** Timeout of one API request in milliseconds. */
 const PATIENCE_MS = 2000
-/** An API server that has just started refuses everybody for a second or two. */
+/**
+ * Number of consecutive denials after which a permission is considered missing. An API server that has just started
+ * denies all requests for a second or two.
+ */
 const PASSING_REFUSALS = 5
 const PASSING_MS = 1000
-/** The clocks of API servers may differ by this much. Objects of a former definition are usually older than that. */
+/**
+ * Tolerated clock skew between API servers in milliseconds. Objects that were created under a previous CRD are usually
+ * older than that.
+ */
 const SKEW_MS = 60_000
 const BARRED = 'may not be read any more'
 const GONE: Readonly<Record<string, string>> = {
@@ -54,15 +62,19 @@ const GONE: Readonly<Record<string, string>> = {
   unauthorized: BARRED,
 }
 
-/** Whether objects of this kind belong to the configuration and are deleted with their definition. */
+/** Returns whether objects of this kind are part of the configuration and are deleted together with their CRD. */
 export function isDefined(kind: string): boolean {
   return DEFINITIONS.has(kind)
 }
 
+/** Determines whether configuration objects disappeared because their CRD or namespace was deleted. */
 export class Installation {
   readonly #options: InstallationOptions
   readonly #home: Ground
-  /** What this daemon was never allowed to read. A later refusal to read it says nothing. */
+  /**
+   * The dependencies that this daemon never had permission to read. A later denial for one of them does not indicate an
+   * uninstallation.
+   */
   #barred: Promise<ReadonlySet<Ground>> | null = null
 
   constructor(options: InstallationOptions) {
@@ -71,12 +83,15 @@ export class Installation {
     this.#home = { what: `the namespace ${namespace}`, path: pathOf(NAMESPACES, { name: namespace }) }
   }
 
-  /** Finds out what this daemon may read. */
+  /** Starts determining which CRDs and namespace this daemon has permission to read. */
   begin(): void {
     this.#barred ??= this.#findBarred()
   }
 
-  /** Checks once what these kinds depend on. Waits for an API server that is away. */
+  /**
+   * Reads the namespace and the CRDs of the given kinds once, and returns a function that classifies deletions based on
+   * that snapshot. Retries while the API server is unavailable.
+   */
   async look(kinds: Iterable<string>): Promise<Judge> {
     const barred = await (this.#barred ??= this.#findBarred())
     const definitions = [...new Set(kinds)].flatMap((kind) => DEFINITIONS.get(kind) ?? [])
@@ -89,7 +104,7 @@ export class Installation {
   }
 
   async #findBarred(): Promise<ReadonlySet<Ground>> {
-    const grounds = [POOLS, this.#home] // one right covers all definitions
+    const grounds = [POOLS, this.#home] // One RBAC rule covers all CRDs.
     const answers = await Promise.all(grounds.map((ground) => this.#isBarred(ground)))
     return new Set(grounds.filter((_, index) => answers[index]))
   }

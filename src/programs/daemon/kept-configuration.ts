@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the last valid configuration (last-valid.ts) in a ConfigMap. The leading controller writes it; a daemon that
- * starts while the configuration has an error reads it once.
+ * Persists the last valid configuration (last-valid.ts) in a ConfigMap. The leading controller writes it, and a daemon
+ * that starts while the configuration has an error reads it once.
  */
 import { promisify } from 'node:util'
 import { gunzip, gzip } from 'node:zlib'
@@ -16,10 +16,17 @@ export type UnreadableFault = Readonly<{ code: 'unreadableConfiguration' }>
 
 const NAME = 'metallb-last-valid'
 const KEY = 'configuration.json.gz'
-/** Limit of the unpacked text: a user who may write the ConfigMap must not be able to fill our memory. */
+/**
+ * Maximum size of the decompressed configuration in bytes. A user who can write the ConfigMap must not be able to
+ * exhaust the daemon's memory.
+ */
 const MOST_BYTES = 64 * 1024 * 1024
 
-/** Returns null if nothing is kept. Throws KubeFault, or UnreadableFault for other content. */
+/**
+ * Reads the serialized last valid configuration from its ConfigMap. Returns null if the ConfigMap does not exist.
+ * Throws a KubeError if the request fails, or an OperationalError with code `unreadableConfiguration` if the content
+ * cannot be decompressed.
+ */
 export async function readKept({ api, namespace }: Place, timeoutMs?: number): Promise<string | null> {
   const path = pathOf(CONFIG_MAPS, { namespace, name: NAME })
   const found = await orNull(api.request({ method: 'GET', path, ...(timeoutMs === undefined ? {} : { timeoutMs }) }))
@@ -33,7 +40,10 @@ export async function readKept({ api, namespace }: Place, timeoutMs?: number): P
   }
 }
 
-/** Throws KubeFault, also for more than the API server accepts: 1 MiB, which is some ten thousand objects. */
+/**
+ * Compresses the serialized last valid configuration and applies it to its ConfigMap. Throws a KubeError on failure,
+ * including when the data exceeds the API server's limit of 1 MiB (roughly ten thousand objects).
+ */
 export async function writeKept({ api, namespace }: Place, text: string): Promise<void> {
   const binaryData = { [KEY]: (await promisify(gzip)(text)).toString('base64') }
   await api.request({

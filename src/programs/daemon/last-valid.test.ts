@@ -30,20 +30,20 @@ function take(configuration: Configuration, objects: readonly KubeObject[], type
 
 const odd = { nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Equals' }] }] }
 const CASES: [name: string, ...steps: KubeObject[][]][] = [
-  ['a pool', [pool('b', [])]],
-  ['an L2Advertisement', [l2('z', odd)], [pool('b', ['10.1.0.0/16'], {}, { tier: 'web' })]],
-  ['a BGPPeer', [peer('one', { ...on('n1'), ...at(7), bfdProfile: 'x' })]],
-  ['a BGPPeer without a structure', [peer('one', { ...on('n1'), holdTime: 5 })]],
+  ['an invalid pool', [pool('b', [])]],
+  ['an invalid L2Advertisement', [l2('z', odd)], [pool('b', ['10.1.0.0/16'], {}, { tier: 'web' })]],
+  ['an invalid BGPPeer', [peer('one', { ...on('n1'), ...at(7), bfdProfile: 'x' })]],
+  ['a BGPPeer that violates the schema', [peer('one', { ...on('n1'), holdTime: 5 })]],
   ['a pool that became too small', [pool('a', ['192.0.2.0/28'])]],
   [
-    'one node after the other',
+    'BGPPeers that became invalid on one node after another',
     [peer('one', { ...on('n1'), ...at(7), bfdProfile: 'x' })],
     [peer('more', { ...at(8) })],
     [peer('two', { ...on('n2'), ...at(7), bfdProfile: 'x', password: 'open' })],
   ],
 ]
 for (const [name, ...steps] of CASES) {
-  test(`who starts with an error goes on as those that were there before it: ${name}`, () => {
+  test(`a restarted ConfigStore restores the same model as a running one despite ${name}`, () => {
     const running = new Configuration(NAMESPACE)
     const objects = new Map(START.map((object) => [`${object.kind} ${object.metadata.name}`, object]))
     take(running, START)
@@ -69,7 +69,7 @@ const peersOf = ({ model }: Configuration) =>
     .flatMap(({ name, password, nodes }) => [...nodes].map((place) => `${place} ${name}: ${password}`))
     .toSorted()
 
-test('a peer whose password is gone waits, and the others go on', () => {
+test('restoreLastGood omits peers whose password is no longer available and keeps the others', () => {
   const running = new Configuration(NAMESPACE)
   take(running, START)
   take(running, [SECRET], 'deleted')
@@ -85,14 +85,14 @@ test('a peer whose password is gone waits, and the others go on', () => {
   assert.deepEqual(peersOf(started), ['n1 more: null', 'n1 one: sesame', 'n2 more: null', 'n2 two: null'])
 })
 
-test('the order in which objects come makes no other text, so that a restart writes nothing', () => {
+test('serializeLastGoodConfig is independent of object order, so that a restart causes no write', () => {
   const [one, other] = [new Configuration(NAMESPACE), new Configuration(NAMESPACE)]
   take(one, START)
   take(other, START.toReversed())
   assert.equal(textOf(one.valid), textOf(other.valid))
 })
 
-test('whatever is left as valid is read, and no more of it than is valid', () => {
+test('restoreLastGood accepts arbitrary text and restores nothing from invalid content', () => {
   const started = new Configuration(NAMESPACE)
   take(started, [...START, pool('b', [])])
   const nothing = started.obstacle(null)

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The last valid configuration as text, for a daemon that starts while the current configuration has errors. The text
- * has no passwords: a BGPPeer gets its password from the current objects, and waits if they have none.
+ * Serializes and parses the last valid configuration, for a daemon that starts while the current configuration has
+ * errors. The serialized form contains no passwords: a BGPPeer gets its password from the current objects, and stays
+ * unconfigured if they have none.
  *
- *   {"pools": [object…] | null, "layer2": [object…] | null, "newer": [generation…], "sound": generation | null}
- *   generation: {"objects": [object…], "unusable": [object…], "pools": [object…]}
+ *   {"pools": [object…] | null, "layer2": [object…] | null, "newer": [snapshot…], "sound": snapshot | null}
+ *   snapshot: {"objects": [object…], "unusable": [object…], "pools": [object…]}
  *
- * An object has apiVersion, kind, metadata with name, namespace, labels and the annotation metallb.io/replaces, and
- * spec. If a part that an older program wrote is not valid for this program, it counts as a part that was never
- * valid.
+ * An object has apiVersion, kind, spec, and metadata with name, namespace, labels and the annotation
+ * metallb.io/replaces. If a part that an older version wrote is invalid for this version, it is treated as if it had
+ * never been valid.
  */
 import { type KubeObject, keyOfObject } from '../../lib/object.ts'
 import { type Fields, fieldsOf, isRecord, listAt, parsedJson, textAt, textsOf } from '../../lib/unchecked.ts'
@@ -21,10 +22,13 @@ import { readAnnotations } from '../../model/replaces.ts'
 
 type Objects = readonly KubeObject[]
 
-/** Stands for a password in the spec of a BGPPeer. */
+/** The placeholder that replaces the password in the spec of a saved BGPPeer. */
 const REDACTED = ''
 
-/** Returns the same text for equal configurations, whatever the order of their objects. */
+/**
+ * Serializes the last valid configuration as JSON without passwords. Equal configurations produce the same text
+ * regardless of the order of their objects.
+ */
 export function textOf({ pools, layer2, bgp }: Valid): string {
   return JSON.stringify({
     pools: pools && oursOf(pools),
@@ -52,7 +56,10 @@ function trimmed({ apiVersion, kind, metadata, spec }: KubeObject): Fields {
   return { apiVersion, kind, metadata: { name, namespace, labels, ...annotated }, spec: redacted }
 }
 
-/** Reads what `textOf` returned, or any other text. Nodes and passwords are those of the current objects. */
+/**
+ * Parses the output of `serializeLastGoodConfig`, and tolerates any other text. Nodes and passwords are taken from the
+ * current objects.
+ */
 export function validFrom(text: string, now: Objects, scope: { namespace: string }): Valid {
   const kept = fieldsOf(parsedJson(text))
   const generation = (from: unknown): Generation[] => {
@@ -75,7 +82,9 @@ export function validFrom(text: string, now: Objects, scope: { namespace: string
   }
 }
 
-/** Null if there is no such list, or if one of its objects is not valid. */
+/**
+ * Parses the list of saved objects under `key`. Returns null if the list is missing or any of its objects is invalid.
+ */
 function objectsIn(from: unknown, key: string): Objects | null {
   const values = fieldsOf(from)[key]
   if (!Array.isArray(values)) return null
@@ -109,7 +118,10 @@ function structureOf(value: unknown): ReturnType<typeof validateStructure> | nul
   })
 }
 
-/** Adds the password of the current object with the same name; without one, leaves the BGPPeer out. */
+/**
+ * Restores the redacted password of a saved BGPPeer from the current object with the same name. Drops the BGPPeer if
+ * there is no such password.
+ */
 function unlocked(object: KubeObject, now: Objects): Objects {
   const spec = fieldsOf(object.spec)
   if (spec['password'] !== REDACTED) return [object]
@@ -117,7 +129,10 @@ function unlocked(object: KubeObject, now: Objects): Objects {
   return password === '' ? [] : [{ ...object, spec: { ...spec, password } }]
 }
 
-/** Leaves out objects that have an error only now: they lost their password or do not fit the Nodes. */
+/**
+ * Removes the objects of a saved BGP snapshot that have become invalid, because their password is gone or they conflict
+ * on the current Nodes.
+ */
 function mended(generation: Generation, scope: { namespace: string }): Generation {
   const { objects, around } = generation
   const culprits = new Set(culpritsOf(draftModel([...around, ...objects], scope).problems, objects))

@@ -21,7 +21,10 @@ const service = (name: string): KubeObject => ({
   spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
 })
 
-/** A source with a listener and an installation that is intact until `ground.why` says otherwise. */
+/**
+ * Creates a started guard with a listener and a fake CRD checker, which reports deliberate deletions until
+ * `presence.cause` is set.
+ */
 async function rig(...objects: readonly KubeObject[]) {
   const api = new MemoryObjects()
   api.apply(...objects)
@@ -63,18 +66,18 @@ async function rig(...objects: readonly KubeObject[]) {
   return { api, ground, source, remove, names, lines }
 }
 
-test('what somebody deletes is gone after one look', async () => {
+test('ConfigDeletionGuard forwards deliberate deletions after checking the CRD', async () => {
   const { api, remove, names, ground } = await rig(pool('a'), pool('b'), pool('c'), service('web'))
   remove('a', 'b')
   assert.equal(await names(), 'c web')
-  assert.ok(ground.looks <= 2, `${ground.looks} looks`)
+  assert.ok(ground.looks <= 2, `${ground.looks} checks`)
   const { looks } = ground
   api.delete('Service', 'default', 'web')
   assert.equal(await names(), 'c')
-  assert.equal(ground.looks, looks, 'nobody asks why a Service is gone')
+  assert.equal(ground.looks, looks, 'the deletion of a Service is not checked')
 })
 
-test('what vanishes with what it stands on stays, which is said once, and other news are told', async () => {
+test('ConfigDeletionGuard suppresses cascading deletions, warns once and forwards other events', async () => {
   const { api, remove, names, ground, lines } = await rig(pool('a'), pool('b'), service('web'))
   ground.why = 'the definition is being deleted'
   remove('a')
@@ -87,7 +90,7 @@ test('what vanishes with what it stands on stays, which is said once, and other 
   assert.match(lines[0] ?? '', /stays in use as it was.*the definition is being deleted/)
 })
 
-test('made again before the answer came, it was never gone', async () => {
+test('ConfigDeletionGuard discards a deletion if the object is recreated before the check completes', async () => {
   const { api, remove, names, ground } = await rig(pool('a'))
   const answer = Promise.withResolvers<void>()
   ground.answered = answer.promise
@@ -100,7 +103,7 @@ test('made again before the answer came, it was never gone', async () => {
   assert.equal(await names(), '')
 })
 
-test('configured anew, object by object: what is missing 10 s after the last one is given up', async () => {
+test('ConfigDeletionGuard drops objects that are still missing 10 s after the last object was recreated', async () => {
   const { api, remove, names, ground } = await rig(pool('a'), pool('b'), pool('c'))
   ground.why = 'the definition is gone'
   remove('a', 'b', 'c')
@@ -108,7 +111,7 @@ test('configured anew, object by object: what is missing 10 s after the last one
   ground.why = null
   api.apply(pool('a'))
   assert.equal(await names(9000), 'a b c')
-  api.apply(pool('a', 5)) // a changed object is not a new one
+  api.apply(pool('a', 5)) // An update does not count as a new object.
   api.apply(pool('b'))
   assert.equal(await names(9000), 'a b c')
   assert.equal(await names(1000), 'a b')
@@ -116,7 +119,7 @@ test('configured anew, object by object: what is missing 10 s after the last one
   assert.equal(await names(), 'b')
 })
 
-test('taken away again while it is being configured, all of it stays', async () => {
+test('ConfigDeletionGuard keeps all objects if the CRD is deleted again while the configuration is being recreated', async () => {
   const { api, remove, names, ground } = await rig(pool('a'), pool('b'))
   ground.why = 'the definition is gone'
   remove('a', 'b')
@@ -126,7 +129,7 @@ test('taken away again while it is being configured, all of it stays', async () 
   assert.equal(await names(20_000), 'a b')
 })
 
-test('nothing is told after stop', async () => {
+test('ConfigDeletionGuard forwards no events after stop', async () => {
   const { source, remove, names, ground } = await rig(pool('a'))
   const answer = Promise.withResolvers<void>()
   ground.answered = answer.promise

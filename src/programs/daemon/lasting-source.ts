@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A source that keeps the configuration when its definitions (CRDs) are deleted. An uninstallation, the deletion of our
- * namespace or the upgrade of an old chart deletes the metallb.io objects one by one, and every Service would lose its
- * address. So this source first checks the definition and the namespace of a deleted object. It reports the deletion if
- * both still stand; otherwise the object stays in use until somebody creates a configuration again.
+ * Protects the configuration from cascading deletion. Uninstalling, deleting the daemon's namespace or upgrading an old
+ * chart deletes the metallb.io objects one by one, and every Service would lose its address. This object source
+ * therefore checks the CRD and the namespace of each deleted object. It forwards the deletion if both still exist.
+ * Otherwise the object stays in use until a user creates a configuration again.
  */
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
@@ -12,19 +12,25 @@ import type { Problem } from '../../lib/problem.ts'
 import { supervise } from '../../lib/supervise.ts'
 import { type Installation, isDefined } from './installation.ts'
 
-/** The configuration is complete this long after the last new object; objects that are still missing are given up. */
+/**
+ * Time in milliseconds after the last new object at which a recreated configuration is considered complete. Objects
+ * that are still missing then are dropped.
+ */
 const COMPLETE_MS = 10_000
 
 export type LastingOptions = Readonly<{ installation: Pick<Installation, 'begin' | 'look'>; clock: Clock; log: Log }>
 
+/**
+ * Wraps an object source and suppresses the delete events that result from deleting a CRD or the daemon's namespace.
+ */
 export class LastingSource implements ObjectSource {
   readonly #source: ObjectSource
   readonly #options: LastingOptions
-  /** Creation times of the configuration's objects, by key. */
+  /** The creationTimestamp of each configuration object, by key. */
   readonly #madeAt = new Map<string, string>()
-  /** Deleted objects whose definition and namespace are not checked yet. */
+  /** Delete events whose CRD and namespace have not been checked yet. */
   readonly #doubted = new Map<string, ObjectEvent>()
-  /** Objects that went with their definition or namespace, and stay in use. */
+  /** Delete events caused by the deletion of a CRD or the namespace. Their objects stay in use. */
   readonly #kept = new Map<string, ObjectEvent>()
   #isJudging = false
   #timer: Timer | null = null
@@ -61,7 +67,10 @@ export class LastingSource implements ObjectSource {
     return this.#source.stop()
   }
 
-  /** Whether the event can be passed on at once. */
+  /**
+   * Records a watch event and returns whether it can be forwarded immediately. Deletions of configuration objects are
+   * deferred until they are checked.
+   */
   #admits(event: ObjectEvent): boolean {
     const { type, object } = event
     if (!isDefined(object.kind)) return true
@@ -85,7 +94,7 @@ export class LastingSource implements ObjectSource {
       const judge = await this.#options.installation.look([...asked.values()].map(({ object }) => object.kind))
       const told: ObjectEvent[] = []
       for (const [key, event] of asked) {
-        if (this.#doubted.get(key) !== event) continue // it was created again meanwhile
+        if (this.#doubted.get(key) !== event) continue // The object was recreated in the meantime.
         this.#doubted.delete(key)
         const why = judge(event.object.kind, this.#madeAt.get(key) ?? '')
         if (why === null) told.push(event)
@@ -111,7 +120,7 @@ export class LastingSource implements ObjectSource {
     this.#timer = this.#options.clock.after(COMPLETE_MS, () => {
       this.#options.log.info('the configuration was made anew; what it lacks is given up')
       for (const [key, event] of this.#kept) {
-        this.#madeAt.delete(key) // its creation under a former definition no longer counts
+        this.#madeAt.delete(key) // The creation time under the previous CRD no longer applies.
         this.#doubted.set(key, event)
       }
       this.#kept.clear()

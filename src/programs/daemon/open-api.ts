@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Opens the client of the API server, and lists the configuration that both daemons read there. */
+/**
+ * Creates the Kubernetes API client of a daemon, and lists the configuration resources that the controller and the
+ * speaker watch.
+ */
 import type { KubeApi } from '../../kube/api.ts'
 import { openClient } from '../../kube/client.ts'
 import { inClusterConfig } from '../../kube/config.ts'
@@ -9,10 +12,13 @@ import { VERSION } from '../../lib/version.ts'
 import { APPROVED_ADDRESSES } from '../../model/approved-addresses.ts'
 import type { DaemonName } from './daemon.ts'
 
-/** `namespace` is the one whose metallb.io objects count. */
+/** A Kubernetes API client together with the namespace whose metallb.io objects take effect. */
 export type OpenApi = Readonly<{ api: KubeApi; namespace: string }>
 
-/** Uses the flags, or else the own Pod's credentials and namespace. Throws a Fault for unreadable credentials. */
+/**
+ * Creates the API client from --kubeconfig and --namespace, falling back to the in-cluster credentials and namespace of
+ * the Pod. Throws an OperationalError if the credentials cannot be read.
+ */
 export async function openApi(
   program: DaemonName,
   flags: Readonly<{ kubeconfig: string; namespace: string }>,
@@ -25,12 +31,15 @@ export async function openApi(
   return { api, namespace: flags.namespace || access.namespace }
 }
 
-/** The approved addresses, and all that the model reads except Secrets: each daemon may read different ones. */
+/**
+ * Returns the resources to watch for the configuration model, plus the approved-addresses ConfigMap. Secrets are
+ * excluded, because each daemon may read different ones.
+ */
 export function configurationIn(namespace: string): readonly WatchedResource[] {
   return [
     { resource: NODES },
     { resource: CONFIG_MAPS, namespace, fieldSelector: 'metadata.name=bgpextras' },
-    // Only spec.announceClasses needs this ConfigMap, so a missing right must not stop anything else.
+    // Only spec.announceClasses needs this ConfigMap, so a missing RBAC permission must not block anything else.
     { resource: CONFIG_MAPS, namespace, fieldSelector: `metadata.name=${APPROVED_ADDRESSES}`, optional: true },
     ...CONFIGURATION.map((resource) => ({ resource, namespace })),
   ]

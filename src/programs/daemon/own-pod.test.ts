@@ -13,7 +13,7 @@ const ended = (name: string, phase: string) => ({ ...pod(name), status: { phase 
 const owner = (name: string) => ({ apiVersion: 'v1', kind: 'Pod', name, uid: `uid-${name}` })
 const OLD = { deletionTimestamp: '2026-01-01T00:00:00Z' }
 
-/** `answers` come one after the other; the last one repeats. */
+/** Runs `findSelfPod` against an API server that returns `responses` in order and repeats the last one. */
 async function find(answers: readonly unknown[], given: Readonly<{ podName?: string; labels?: string }> = {}) {
   const asked: KubeRequest[] = []
   const lines: string[] = []
@@ -23,7 +23,7 @@ async function find(answers: readonly unknown[], given: Readonly<{ podName?: str
       if (answer instanceof Error) throw answer
       return answer
     },
-    stream: () => assert.fail('nothing is streamed'),
+    stream: () => assert.fail('no watch is expected'),
     close: () => {},
   }
   const log = createLog('info', (line) => lines.push(line))
@@ -35,15 +35,19 @@ async function find(answers: readonly unknown[], given: Readonly<{ podName?: str
 
 const LISTS: [string, unknown, ReturnType<typeof owner> | null][] = [
   ['one', { items: [pod('a')] }, owner('a')],
-  ['one, and the one before it is being deleted', { items: [pod('a', OLD), pod('b')] }, owner('b')],
-  ['one, and two that have ended', { items: [ended('a', 'Failed'), pod('b'), ended('c', 'Succeeded')] }, owner('b')],
-  ['one, and one of another program', { items: [pod('a', { labels: { app: 'web' } }), pod('b')] }, owner('b')],
+  ['one, plus its terminating predecessor', { items: [pod('a', OLD), pod('b')] }, owner('b')],
+  [
+    'one, plus a failed and a succeeded Pod',
+    { items: [ended('a', 'Failed'), pod('b'), ended('c', 'Succeeded')] },
+    owner('b'),
+  ],
+  ['one, plus a Pod of another application', { items: [pod('a', { labels: { app: 'web' } }), pod('b')] }, owner('b')],
   ['none', { items: [] }, null],
-  ['two, of which either may be ours', { items: [pod('a'), pod('b')] }, null],
-  ['an answer that is no list', 'x', null],
+  ['two, which is ambiguous', { items: [pod('a'), pod('b')] }, null],
+  ['unknown, because the response is malformed', 'x', null],
 ]
 for (const [name, answer, expected] of LISTS) {
-  test(`without a name, Pods of this node: ${name}`, async () => {
+  test(`findSelfPod searches the node if no Pod name is set; speaker Pods on the node: ${name}`, async () => {
     const { found, asked, lines } = await find([answer])
     assert.deepEqual(found, expected)
     assert.deepEqual(asked[0]?.query, { fieldSelector: 'spec.nodeName=node-1' })
@@ -51,7 +55,7 @@ for (const [name, answer, expected] of LISTS) {
   })
 }
 
-test('by its name, or by the labels that are given', async () => {
+test('findSelfPod looks up the Pod by name or by the given label selector', async () => {
   const named = await find([pod('a')], { podName: 'a' })
   assert.deepEqual([named.found, named.asked[0]?.path], [owner('a'), '/api/v1/namespaces/metallb-system/pods/a'])
   const labelled = await find([{ items: [pod('a')] }], { labels: 'app=mine' })
@@ -59,14 +63,14 @@ test('by its name, or by the labels that are given', async () => {
 })
 
 const fault = (code: KubeFaultCode) => new KubeFault({ code, status: 0, retryAfterMs: null }, code)
-test('without the right to look, or without such a Pod, there is no owner, and the log says so', async () => {
+test('findSelfPod returns null and logs a warning if access is forbidden or the Pod does not exist', async () => {
   for (const code of ['forbidden', 'notFound'] as const) {
     const { found, lines } = await find([fault(code)], { podName: 'a' })
     assert.deepEqual([found, lines.length], [null, 1])
   }
 })
 
-test('an API server that is away is asked again', async () => {
+test('findSelfPod retries while the API server is unavailable', async () => {
   const { found, asked, lines } = await find([fault('unavailable'), fault('timeout'), pod('a')], { podName: 'a' })
   assert.deepEqual([found, asked.length, lines.length], [owner('a'), 3, 1])
 })

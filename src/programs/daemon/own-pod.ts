@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The daemon's own Pod. It owns what the daemon writes, and after a restart the daemon keeps what this Pod held. */
+/**
+ * Looks up the Pod in which the daemon runs. That Pod is the owner of the objects that the daemon writes, and after a
+ * container restart the daemon keeps what the same Pod held before.
+ */
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import { type KubeApi, KubeFault } from '../../kube/api.ts'
@@ -15,22 +18,32 @@ import { isSpeakerPod } from './speaker-pods.ts'
 export type OwnPodOptions = Readonly<{
   api: KubeApi
   namespace: string
-  /** '' if it is not configured. With the host's network, HOSTNAME is the node's name and not the Pod's. */
+  /**
+   * The name of the Pod, or '' if it is not configured. With hostNetwork, HOSTNAME is the name of the node and not of
+   * the Pod.
+   */
   podName: string
-  /** Finds the Pod without its name, as the only one on the node with these labels; '': the only speaker. */
+  /**
+   * Used if the name is unknown: finds the only Pod on `node` that matches the label selector, or the only speaker Pod
+   * if `labels` is ''.
+   */
   search?: Readonly<{ node: string; labels: string }>
   clock: Clock
   log: Log
 }>
 
-/** Errors that a second request would not change. */
+/** API error codes for which a retry would fail in the same way. */
 const REFUSALS: ReadonlySet<string> = new Set(['forbidden', 'notFound', 'invalid'])
-/** The pauses between requests grow up to this failure, and stay below 2 s: the controller waits for the answer. */
+/**
+ * The failure count at which the retry backoff stops growing. It stays below 2 s, because controller startup waits for
+ * this lookup.
+ */
 const LONGEST_AFTER = 4
 
 /**
- * Asks until the API server answers or the signal aborts. If the Pod cannot be found, returns null and logs that what
- * this daemon writes will outlive the Pod, until somebody deletes it.
+ * Returns an owner reference to the Pod in which this daemon runs, retrying until the API server responds or the signal
+ * aborts. If the Pod cannot be found, returns null and warns that the objects this daemon writes will not be garbage
+ * collected with the Pod.
  */
 export async function findOwnPod(options: OwnPodOptions, signal: AbortSignal): Promise<Owner | null> {
   const { podName, search, clock, log } = options
@@ -61,7 +74,10 @@ function getPod({ api, namespace, podName: name }: OwnPodOptions, signal: AbortS
   return api.request({ method: 'GET', path: pathOf(PODS, { namespace, name }), signal })
 }
 
-/** Ignores a Pod that is being deleted, which is our predecessor, and evicted Pods, which stay for some time. */
+/**
+ * Returns the only matching Pod on the node, or null. Ignores a terminating Pod, which is this Pod's predecessor, and
+ * evicted Pods, which remain for some time.
+ */
 async function searchPod({ api, namespace, search }: OwnPodOptions, signal: AbortSignal): Promise<unknown> {
   const labelSelector = search?.labels ?? ''
   const query = { fieldSelector: `spec.nodeName=${search?.node}`, ...(labelSelector !== '' && { labelSelector }) }
@@ -80,15 +96,15 @@ function ownerOf(pod: unknown): Owner | null {
 }
 
 /**
- * Who we are in an election. The identity is unique for each process. If the Pod is known, it starts with the Pod's name
- * and uid.
+ * Builds the leader election identity of this process. The identity is unique per process, and starts with the name and
+ * uid of the Pod if the Pod is known.
  */
 export function candidateOf(podName: string, pod: Owner | null): Candidate {
   const kin = pod ? `${pod.name}_${pod.uid}_` : ''
   return { identity: `${kin || `${podName || hostname()}_`}${randomUUID()}`, pod: kin }
 }
 
-/** The name of the Pod in the identity of a leader; null if there is no leader. */
+/** Extracts the Pod name from a leader election identity. Returns null if there is no leader. */
 export function podOf(leader: string | null): string | null {
   return leader?.split('_', 1)[0] || null
 }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The ConfigMap that tells speakers which fleet controller issues permits (fleet/permit.ts). Tenants cannot write to our
- * namespace, so they cannot choose where speakers send their requests or whose signature counts.
+ * Name of the ConfigMap from which speakers learn which fleet controller issues announcement permits (fleet/permit.ts).
+ * Tenants cannot write to the daemons' namespace, so they cannot choose where speakers send permit requests or whose
+ * signature is trusted.
  *
- * The Lease of the fleet controllers is not used for this, because each renewal would reach every speaker and its checkpoint.
+ * The Lease of the fleet controllers is not used for this, because every renewal would be sent to every speaker and
+ * written to its checkpoint.
  */
 import { APPLY_PATCH } from '../../kube/api.ts'
 import { CONFIG_MAPS, pathOf } from '../../kube/resource.ts'
@@ -14,19 +16,25 @@ import type { Place } from './kept-configuration.ts'
 
 export const ISSUER_CONFIG_MAP = 'metallb-permit-issuer'
 
-/** Only strict GlobalServices need the ConfigMap, so a missing right does not keep a daemon from starting. */
+/**
+ * Returns the watch specification for the permit issuer ConfigMap. The watch is optional: only strict GlobalServices
+ * need it, so a missing RBAC permission does not prevent a daemon from starting.
+ */
 export function watchIssuer(namespace: string): WatchedResource {
   return { resource: CONFIG_MAPS, namespace, fieldSelector: `metadata.name=${ISSUER_CONFIG_MAP}`, optional: true }
 }
 
-/** Returns the issuer as `issuerText` formats it, '' if the ConfigMap is deleted, and null for an event about another object. */
+/**
+ * Extracts the permit issuer from a watch event, in the format of `issuerText`. Returns '' if the ConfigMap was
+ * deleted, and null for an event about another object.
+ */
 export function readIssuer({ type, object }: ObjectEvent, namespace: string): string | null {
   const { kind, metadata } = object
   if (kind !== CONFIG_MAPS.kind || metadata.namespace !== namespace || metadata.name !== ISSUER_CONFIG_MAP) return null
   return type === 'applied' ? textAt(object['data'], 'issuer') : ''
 }
 
-/** Creates or updates the ConfigMap. Throws KubeFault. */
+/** Creates or updates the permit issuer ConfigMap. Throws a KubeError on failure. */
 export async function writeIssuer({ api, namespace }: Place, issuer: string, signal: AbortSignal): Promise<void> {
   const metadata = { name: ISSUER_CONFIG_MAP, namespace }
   await api.request({

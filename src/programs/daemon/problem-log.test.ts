@@ -18,30 +18,38 @@ const problem = (message: string, fields: Partial<Problem> = {}): Problem => ({
 const inFile = (file: string, line: number): Problem =>
   problem('kind is missing', { object: NOBODY, field: 'kind', code: 'notAnObject', file, line })
 
-/** Successive lists, and the complete log afterwards. */
+/** Each case has successive problem lists and the complete log that they should produce. */
 const CASES: [name: string, lists: Problem[][], said: string[]][] = [
   ['nothing', [[]], []],
-  ['a problem', [[problem('x')]], ['x']],
-  ['the same list again', [[problem('x')], [problem('x')]], ['x']],
-  ['another problem of the same field', [[problem('x'), problem('y')]], ['x', 'y']],
-  ['it is solved', [[problem('x')], []], ['x', 'problem solved: x']],
-  ['it is told in other words', [[problem('x')], [problem('y')], []], ['x', 'y', 'problem solved: y']],
+  ['a new problem', [[problem('x')]], ['x']],
+  ['the same list twice', [[problem('x')], [problem('x')]], ['x']],
+  ['two problems in the same field', [[problem('x'), problem('y')]], ['x', 'y']],
+  ['a problem that is then resolved', [[problem('x')], []], ['x', 'problem solved: x']],
+  ['a problem whose message changes', [[problem('x')], [problem('y')], []], ['x', 'y', 'problem solved: y']],
   [
-    'one of two is solved',
+    'two problems, one of which is then resolved',
     [[problem('x'), problem('z', { field: 'spec' })], [problem('x')]],
     ['x', 'z', 'problem solved: z'],
   ],
-  ['it comes back', [[problem('x')], [], [problem('x')]], ['x', 'problem solved: x', 'x']],
-  ['the same in two files', [[inFile('a.yaml', 1), inFile('b.yaml', 1)]], ['kind is missing', 'kind is missing']],
-  ['twice in one file', [[inFile('a.yaml', 1), inFile('a.yaml', 9)]], ['kind is missing', 'kind is missing']],
+  ['a problem that is resolved and recurs', [[problem('x')], [], [problem('x')]], ['x', 'problem solved: x', 'x']],
   [
-    'the line of an object moves',
+    'the same problem in two files',
+    [[inFile('a.yaml', 1), inFile('b.yaml', 1)]],
+    ['kind is missing', 'kind is missing'],
+  ],
+  [
+    'the same problem on two lines of one file',
+    [[inFile('a.yaml', 1), inFile('a.yaml', 9)]],
+    ['kind is missing', 'kind is missing'],
+  ],
+  [
+    'a problem whose object moves to another line',
     [[problem('x', { file: 'a.yaml', line: 1 })], [problem('x', { file: 'a.yaml', line: 7 })]],
     ['x'],
   ],
 ]
 for (const [name, lists, said] of CASES) {
-  test(`problem log: ${name}`, () => {
+  test(`ProblemLogger logs each change once when given ${name}`, () => {
     const lines: string[] = []
     const log = new ProblemLog(
       createLog('info', (line) => lines.push(line)),

@@ -3,12 +3,13 @@ import type { Log } from '../../lib/log.ts'
 import type { LogFields } from '../../lib/log-fields.ts'
 import { fileLineOf, type Problem, sentenceOf } from '../../lib/problem.ts'
 
-/** Code of the warning that says which part of the configuration an error holds back. */
+/** Code of the warning that reports which part of the configuration is stale because of an error. */
 export const HELD_BACK = 'heldBack'
 
 /**
- * Logs each problem once when it appears and once when it is solved, however often the same list comes. A problem whose
- * message has changed is not solved: the hint in a message depends on other objects.
+ * Logs each configuration problem once when it appears and once when it is resolved, however often the same list is
+ * reported. A problem whose message has changed is not logged as resolved, because the hint in a message depends on
+ * other objects.
  */
 export class ProblemLog {
   readonly #log: Log
@@ -21,12 +22,14 @@ export class ProblemLog {
     this.#locate = locate
   }
 
-  /** Number of errors that have appeared so far. */
+  /** The cumulative number of errors that have appeared. */
   get errors(): number {
     return this.#errors
   }
 
-  /** Takes the complete current list. */
+  /**
+   * Logs the problems that appeared or were resolved since the last call. `problems` must be the complete current list.
+   */
   report(problems: readonly Problem[]): void {
     const current = new Map(problems.map((problem) => [fingerprint(problem), problem]))
     for (const [key, problem] of current) if (!this.#known.has(key)) this.#say(this.#locate(problem))
@@ -42,7 +45,7 @@ export class ProblemLog {
   #say(problem: Problem): void {
     const { severity, code, message } = problem
     if (severity === 'error') this.#errors++
-    // The errors that hold something back have lines of their own.
+    // Stale-configuration warnings are logged at debug level, because the errors that cause them are logged separately.
     const at = severity === 'error' ? this.#log.error : code === HELD_BACK ? this.#log.debug : this.#log.warn
     at?.(message, aboutOf(problem))
   }
@@ -54,16 +57,21 @@ function aboutOf(problem: Problem): LogFields {
   return { code, ...(object && { object }), ...(field && { field }), ...(file && { file }), ...(line && { line }) }
 }
 
-/** The first error by kind and name, so that the order of the list does not matter; '' without errors. */
+/**
+ * Returns the message of the first error, sorted by kind and name so that the order of the list does not matter.
+ * Returns '' if there are no errors.
+ */
 export function firstErrorOf(problems: readonly Problem[]): string {
   const errors = problems.filter(({ severity }) => severity === 'error')
   return errors.map(sentenceOf).toSorted()[0] ?? ''
 }
 
-/** Most messages in one ConfigurationState; the log has all of them. */
+/** Maximum number of error messages in one ConfigurationState. The log contains all of them. */
 const MOST_MESSAGES = 20
 
-/** The errors and what they hold back, one per line; '' without errors. */
+/**
+ * Formats the errors and the resulting stale-configuration warnings, one per line. Returns '' if there are no errors.
+ */
 export function summaryOf(problems: readonly Problem[]): string {
   const errors = problems.filter(({ severity, code }) => severity === 'error' || code === HELD_BACK)
   const lines = errors.slice(0, MOST_MESSAGES).map(sentenceOf)
@@ -79,7 +87,10 @@ function fingerprint(problem: Problem): string {
   return `${placeAndCode(problem)} ${problem.message}`
 }
 
-/** Identifies the problem of an object by the object, wherever it is stored, and the problem of a file by its place. */
+/**
+ * Builds a key from the location and code of a problem. The location is the object, regardless of the file that
+ * contains it, or the file and line if there is no object.
+ */
 function placeAndCode(problem: Problem): string {
   return `${nameOf(problem) || fileLineOf(problem)} ${problem.field} ${problem.code}`
 }

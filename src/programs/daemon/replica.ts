@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One of several Pods of a program. All of them follow the objects, and the one that holds the Lease writes. */
+/**
+ * Wires leader election, informers and the status writer for one replica of the controller or fleet controller. All
+ * replicas watch the objects, and only the holder of the Lease writes.
+ */
 import { hostname } from 'node:os'
 import { LeaderElection } from '../../kube/lease.ts'
 import { type KubeSink, type Owner, openSink } from '../../kube/sink.ts'
@@ -14,10 +17,13 @@ import { LastingSource } from './lasting-source.ts'
 import type { OpenApi } from './open-api.ts'
 import { candidateOf, findOwnPod, podOf } from './own-pod.ts'
 
-/** Time limit for writes in progress at shutdown. A Lease that expires would delay the next leader for longer. */
+/**
+ * Timeout in milliseconds for in-flight writes at shutdown. Letting the Lease expire instead would delay the next
+ * leader even longer.
+ */
 const LANDING_MS = 5000
 
-/** Logged when another replica leads. */
+/** Messages that are logged when another replica is the leader. */
 const ANOTHER = {
   controller: 'another controller leads; its log says why a Service has no address',
   fleet: 'another fleet controller leads',
@@ -26,18 +32,22 @@ const ANOTHER = {
 export type ReplicaOptions = OpenApi &
   Readonly<{
     component: 'controller' | 'fleet'
-    /** Name of the Lease. */
+    /** The name of the leader election Lease. */
     lease: string
     flags: Pick<CommonFlags, 'pod-name' | 'kubeconfig'>
-    /** The objects that `source` delivers. */
+    /** The resources that `source` watches. */
     wanted: readonly WatchedResource[]
     clock: Clock
     log: Log
   }>
 
-/** What the program does when this replica begins to lead, and when another one leads. */
+/** Callbacks that run when this replica becomes the leader and when another replica is the leader. */
 export type Duties = Readonly<{ onLead(): void; onFollow(): void }>
 
+/**
+ * One replica of a leader-elected daemon, with its object source and a sink that writes only while the replica is the
+ * leader.
+ */
 export class Replica {
   readonly source: LastingSource
   readonly sink: KubeSink
@@ -48,7 +58,7 @@ export class Replica {
   #owner: Owner | null = null
   #isLeaving = false
 
-  /** Sends nothing before `stand` and the start of the source. */
+  /** Creates the replica. No request is sent until `joinElection` is called and the source is started. */
   constructor(options: ReplicaOptions) {
     const { component, lease, wanted, clock, log } = options
     this.#options = options
@@ -59,43 +69,45 @@ export class Replica {
     this.source = new LastingSource(openSource({ ...common, wanted }), { installation: this.installation, clock, log })
   }
 
-  /** Aborts when this replica begins to stop. */
+  /** A signal that aborts when this replica begins to shut down. */
   get signal(): AbortSignal {
     return this.#stopping.signal
   }
 
-  /** Identity of the leader; '' if there is none. */
+  /** The identity of the current leader; '' if there is none. */
   get leader(): string {
     return this.#lease.holder
   }
 
-  /** When the leader began to lead, as the Lease has it. */
+  /** The time at which the current leader acquired the Lease (spec.acquireTime). */
   get leaderSince(): string {
     return this.#lease.acquireTime
   }
 
-  /** Whether this replica surely leads now. */
+  /** Returns whether this replica is the leader, within its renew deadline, and has not begun to resign. */
   mayWrite(): boolean {
     return !this.#isLeaving && this.#lease.mayWrite()
   }
 
-  /** Whether the Lease named this replica when it was last read, even if it is not sure enough to lead. */
+  /**
+   * Whether the Lease named this replica as its holder when it was last read, even if the renew deadline has passed.
+   */
   get isNamedHolder(): boolean {
     return this.#lease.isNamedHolder
   }
 
-  /** Whether another replica is known to lead now. While the API server is away, none is. */
+  /** Returns whether another replica is known to be the leader. Returns false while the API server is unavailable. */
   follows(): boolean {
     return this.#lease.isHeldByAnother()
   }
 
   /**
-   * Takes part in the election. Resolves when the leader is known, however long the API server is unavailable. Start the
-   * source after that: its lists then include the previous leader's writes, and nothing is read twice.
+   * Joins the leader election. Resolves when the leader is known, however long the API server is unavailable. Start the
+   * source afterwards, so that its initial lists include the previous leader's writes and nothing is read twice.
    */
   async stand({ onLead, onFollow }: Duties): Promise<void> {
     const { flags, component, log } = this.#options
-    // The host name of a Pod is its name, unless the Pod uses the host network.
+    // The hostname of a Pod is its name, unless the Pod uses the host network.
     const podName = flags['pod-name'] || (flags.kubeconfig === '' ? hostname() : '')
     this.#owner = await findOwnPod({ ...this.#options, podName }, this.signal)
     if (this.signal.aborted) return
@@ -114,12 +126,12 @@ export class Replica {
     })
   }
 
-  /** Ends what waits for the API server. Writes are still sent. */
+  /** Aborts the operations that are waiting for the API server. Writes are still sent. */
   beginToStop(): void {
     this.#stopping.abort()
   }
 
-  /** Sends nothing more, waits for the writes in progress, and releases the Lease. The API client stays open. */
+  /** Stops sending writes, waits for the in-flight writes, and releases the Lease. The API client stays open. */
   async leave(): Promise<void> {
     this.#isLeaving = true
     await within(this.#options.clock, LANDING_MS, this.sink.landed())

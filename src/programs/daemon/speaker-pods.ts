@@ -1,20 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which Pods are speakers. */
+/** Identifies speaker Pods by their labels. */
 import { textAt } from '../../lib/unchecked.ts'
 
-/** Our Pods have both labels, those of MetalLB's manifests the first one, and those of MetalLB's chart the second one. */
+/**
+ * Labels that name the component of a Pod. Pods of metallb-ts have both, Pods from MetalLB's manifests have the first,
+ * and Pods from MetalLB's chart have the second.
+ */
 const LABELS = ['component', 'app.kubernetes.io/component']
 const SPEAKER = 'speaker'
 
-/** Each of these label selectors finds some speakers. */
+/** Label selectors that together match all speaker Pods. Each one matches the Pods of some installation methods. */
 export const SPEAKER_SELECTORS: readonly string[] = LABELS.map((label) => `${label}=${SPEAKER}`)
 
-/** Whether this Pod is a speaker, ours or MetalLB's. */
+/** Returns whether a Pod is a speaker of metallb-ts or of upstream MetalLB. */
 export function isSpeakerPod(pod: unknown): boolean {
   return LABELS.some((label) => textAt(pod, 'metadata', 'labels', label) === SPEAKER)
 }
 
-/** The nodes on which one of these Pods is a speaker of MetalLB that has not ended, sorted. */
+/**
+ * Returns the sorted names of the nodes on which one of the given Pods is an upstream MetalLB speaker that has not
+ * terminated.
+ */
 export function metallbSpeakerNodes(pods: readonly unknown[]): readonly string[] {
   const theirs = pods.filter((pod) => {
     const isOurs = LABELS.every((label) => textAt(pod, 'metadata', 'labels', label) === SPEAKER)

@@ -1,22 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What may be written to the API server about announcements, by all together, whatever the number of nodes and Services. */
+/**
+ * Defines the cluster-wide rate limits for API writes about announcements. They do not depend on the number of nodes or
+ * Services.
+ */
 
 /**
- * Status objects and events of all speakers, with every request counted. Some are late on a busy machine, and come
- * together with the next ones: an API server still gets fewer than a hundred in any second.
+ * Maximum rate of API requests for status objects and Events, summed over all speakers. On a busy machine some requests
+ * are delayed and arrive together with later ones, but the API server still receives fewer than 100 in any second.
  *
- * Small clusters get no higher rate. A write costs the API server a few milliseconds of CPU time, so 500 a second
- * saturate a control plane of two cores, and allocation then waits (test/bench-cluster/convergence.bench.ts).
+ * Small clusters do not get a higher rate. A write costs the API server a few milliseconds of CPU time, so 500 per
+ * second saturate a two-core control plane and delay allocation (test/bench-cluster/convergence.bench.ts).
  */
 export const WRITES_PER_SECOND = 80
 
 /**
- * Conditions `metallb.io/Announced` that the leading controller writes, each with an event. With what speakers write,
- * these are at most a hundred requests.
+ * Maximum rate at which the leading controller writes `metallb.io/Announced` conditions, each with an Event. Together
+ * with the speakers' writes, this makes at most 100 requests per second.
  */
 export const CONDITIONS_PER_SECOND = 10
 /**
- * ServiceBGPStatus objects in the whole cluster up to which each node writes one for each Service that it announces.
- * Beyond that, there is one for each Service, until all would be no more than half of this number.
+ * Maximum number of ServiceBGPStatus objects in the cluster up to which every node writes one for each Service that it
+ * announces. Above this limit there is only one per Service, until the per-node total would be at most half of the
+ * limit.
  */
 export const MOST_REPORTS = 5000

@@ -2,7 +2,10 @@
 
 export type Row = readonly string[]
 
-/** A section for people: a title, a table with heads, and an empty line; `none` without rows. */
+/**
+ * Formats a section of CLI output: a title, an indented table with headers, and an empty line. Prints `none` instead of
+ * the table if there are no rows.
+ */
 export function section(title: string, heads: Row, rows: readonly Row[]): string {
   if (rows.length === 0) return `${title}\n  none\n\n`
   return `${title}\n${aligned(heads, rows)
@@ -10,7 +13,10 @@ export function section(title: string, heads: Row, rows: readonly Row[]): string
     .join('')}\n`
 }
 
-/** A table alone: the heads of its columns, each with what the column says of an item. */
+/**
+ * Formats items as a table with aligned columns. `cells` maps each column header to a function that returns the cell
+ * text for an item.
+ */
 export function columns<T>(items: readonly T[], cells: Readonly<Record<string, (item: T) => string>>): string {
   const rows = items.map((item) => Object.values(cells).map((cell) => cell(item)))
   return `${aligned(Object.keys(cells), rows).join('\n')}\n`
@@ -26,7 +32,7 @@ function aligned(heads: Row, rows: readonly Row[]): readonly string[] {
   })
 }
 
-/** Replaces each character that a terminal would act on: control characters, and marks of the writing direction. */
+/** Replaces the characters that a terminal would interpret, such as control characters and bidirectional text marks. */
 export function printable(text: string): string {
   return text.replaceAll('\t', ' ').replaceAll(/[\p{Cc}\p{Cf}\u2028\u2029]/gu, '\u{fffd}')
 }

@@ -9,7 +9,9 @@ import { whenUsable } from './usable-files.ts'
 
 const badFile = (message: string) => new Fault({ code: 'badExcludeFile' }, message)
 
-/** Reads every two seconds; each reading throws or returns the next of these. */
+/**
+ * Starts `waitForUsableFiles` with a reader that throws or returns the next of `results` on each attempt, every 2 s.
+ */
 function rig(readings: readonly unknown[], stopped = new Promise<void>(() => {})) {
   const clock = new SimClock()
   const readiness = new Readiness()
@@ -26,7 +28,7 @@ function rig(readings: readonly unknown[], stopped = new Promise<void>(() => {})
   return { clock, readiness, lines, lacks, result }
 }
 
-test('a file that is repaired: each reason is said once, and the daemon is not ready meanwhile', async () => {
+test('waitForUsableFiles logs each error once and reports not ready until the file is fixed', async () => {
   const [first, second] = [badFile('a is bad'), badFile('b is bad')]
   const { clock, readiness, lines, lacks, result } = rig([first, first, first, second, 'content'])
   await clock.advance(5000)
@@ -39,18 +41,18 @@ test('a file that is repaired: each reason is said once, and the daemon is not r
   assert.deepEqual(lacks, ['a is bad', 'b is bad'])
 })
 
-test('usable files are nothing to talk about', async () => {
+test('waitForUsableFiles logs nothing if the files are usable immediately', async () => {
   const { lines, result } = rig(['content'])
   assert.equal(await result, 'content')
   assert.deepEqual(lines, [])
 })
 
-test('a daemon that is stopped meanwhile has nothing', async () => {
+test('waitForUsableFiles returns null if the daemon is stopped while waiting', async () => {
   const { clock, result } = rig([badFile('a is bad')], Promise.resolve())
   await clock.advance(0)
   assert.equal(await result, null)
 })
 
-test('a wrong flag is no matter of files', async () => {
+test('waitForUsableFiles rethrows an error that is caused by a flag instead of a file', async () => {
   await assert.rejects(rig([new Fault({ code: 'badRingConfig' }, 'a flag')]).result, /a flag/)
 })

@@ -1,32 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Waits for files that a daemon cannot start without: credentials, and mounted ConfigMaps and Secrets, which change in
- * place. To end instead would only make the kubelet restart it, with longer and longer pauses, and hide the reason.
+ * Waits for files that a daemon needs in order to start: credentials, and mounted ConfigMaps and Secrets, which are
+ * updated in place. Exiting instead would only put the Pod into CrashLoopBackOff and hide the reason.
  */
 import { type Clock, sleep } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
 
-/** The kubelet itself takes up to a minute to change a mounted file. */
+/**
+ * Interval in milliseconds between attempts to read the files. The kubelet itself needs up to a minute to update a
+ * mounted file.
+ */
 const AGAIN_MS = 2000
 const CONDITION = 'files'
-/** Codes of faults that another content of a file can solve. All others end the daemon. */
+/** Codes of the errors that changing a file can fix. Any other error terminates the daemon. */
 const IN_FILES: ReadonlySet<string> = new Set(['badKubeConfig', 'badExcludeFile', 'badRingFile'])
 
 export type WhileUnusable = Readonly<{
   clock: Clock
   log: Log
-  /** Of the daemon. */
+  /** The readiness state of the daemon. */
   readiness: Readonly<{ waitFor(condition: string, reason: string): void; met(condition: string): void }>
-  /** Ends the wait. */
+  /** Resolves when the daemon is stopped, which ends the wait. */
   stopped: Promise<void>
-  /** Gets each new reason, for people who do not read the log. */
+  /** Called with each new error message, so that it can be reported outside the log. */
   onLack?: ((why: string) => void) | undefined
 }>
 
 /**
- * Returns what `read` makes of its files. While one is unusable, the daemon is not ready, says why, and reads again.
- * Returns null if it was stopped meanwhile. Throws faults that are not about files.
+ * Calls `read` until it succeeds and returns its result. While a file is unusable, marks the daemon as not ready and
+ * logs each new reason. Returns null if the daemon is stopped first. Rethrows errors that are not caused by file
+ * contents.
  */
 export async function whenUsable<T>(read: () => Promise<T>, around: WhileUnusable): Promise<T | null> {
   const { clock, log, readiness, stopped, onLack } = around

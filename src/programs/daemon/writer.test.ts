@@ -16,7 +16,7 @@ function rig() {
   return { sink, writer: new Writer(sink.open(), createLog('none'), hurried) }
 }
 
-test('the latest state wins over one that is still waiting, and the outcome of what was sent is told', async () => {
+test('StatusWriteQueue replaces a pending status with the latest one and reports the outcome of sent writes only', async () => {
   const { sink, writer } = rig()
   const gate = Promise.withResolvers<void>()
   sink.gate = gate.promise
@@ -32,7 +32,7 @@ test('the latest state wins over one that is still waiting, and the outcome of w
   )
 })
 
-test('a fault is retried until the write is there; events go out once, after the status', async () => {
+test('StatusWriteQueue retries a failed status write and then writes the Event once', async () => {
   const { sink, writer } = rig()
   sink.faults = 3
   writer.event({ object, type: 'Normal', reason: 'IPAllocated', message: 'Assigned IP' })
@@ -48,25 +48,25 @@ test('a fault is retried until the write is there; events go out once, after the
   )
 })
 
-test('what waits to be said already does not wait twice, however long the API server is away', async () => {
+test('StatusWriteQueue deduplicates pending Events while the API server is unavailable', async () => {
   const { sink, writer } = rig()
   const said = { object, type: 'Warning', reason: 'addressConflict' } as const
   const gate = Promise.withResolvers<void>()
   sink.gate = gate.promise
   writer.status(write('only'))
   for (let minute = 0; minute < 50; minute++) {
-    writer.event({ ...said, message: 'by one station' })
+    writer.event({ ...said, message: 'by one host' })
     writer.event({ ...said, message: 'by another' })
   }
   gate.resolve()
   await writer.flushed()
   assert.deepEqual(
     sink.eventWrites.map(({ message }) => message),
-    ['by one station', 'by another'],
+    ['by one host', 'by another'],
   )
 })
 
-test('what is forgotten is not written', async () => {
+test('StatusWriteQueue.forget discards the pending status of an object', async () => {
   const { sink, writer } = rig()
   sink.faults = 1
   writer.status(write('gone'))
@@ -75,7 +75,7 @@ test('what is forgotten is not written', async () => {
   assert.ok(sink.statusWrites.length === 0)
 })
 
-test('after everything was dropped, only what is handed in later is written', async () => {
+test('StatusWriteQueue.dropPending discards queued writes but accepts later ones', async () => {
   const { sink, writer } = rig()
   sink.faults = 2
   writer.status(write('old'))
@@ -91,7 +91,7 @@ test('after everything was dropped, only what is handed in later is written', as
   assert.deepEqual(sink.eventWrites, [])
 })
 
-test('events that hang hold up no status', async () => {
+test('StatusWriteQueue writes statuses while Event writes hang', async () => {
   const { promise, resolve } = Promise.withResolvers<void>()
   const written: string[] = []
   const sink: ObjectSink = {
@@ -115,7 +115,7 @@ test('events that hang hold up no status', async () => {
 const serviceIn = (namespace: string, name: string | number) => ({ kind: 'Service', namespace, name: `s${name}` })
 
 for (const type of ['status', 'event'] as const) {
-  test(`Writer: a namespace whose Services keep changing does not delay the ${type} of another one`, async () => {
+  test(`StatusWriteQueue does not let a busy namespace delay the ${type} write of another namespace`, async () => {
     const order: string[] = []
     const add = (to: typeof object) => {
       if (type === 'status') writer.status({ ...write(''), object: to })
@@ -135,11 +135,11 @@ for (const type of ['status', 'event'] as const) {
     for (let at = 0; at < 200; at++) add(serviceIn('tenant', at))
     await writer.flushed()
     const waited = order.indexOf('bank') - 50
-    assert.ok(waited >= 0 && waited <= 20, `${waited} writes went first`)
+    assert.ok(waited >= 0 && waited <= 20, `${waited} other writes were sent first`)
   })
 }
 
-test('Writer bounds the pending events of an object and of a namespace, and keeps those of other namespaces', async () => {
+test('StatusWriteQueue limits the pending Events per object and per namespace without dropping those of other namespaces', async () => {
   const gate = Promise.withResolvers<void>()
   const sent: string[] = []
   const sink: ObjectSink = {

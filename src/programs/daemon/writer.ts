@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes results to the object sink. The latest status of each object wins, each event is written once, and failed
- * writes are retried. Decisions never wait for writes. An event is written after the status of its object and never
- * delays a status: a Service waits for its address, but nobody waits for an event.
+ * Queues status and Event writes to the object sink. The latest status of each object wins, each Event is written once,
+ * and failed writes are retried. Reconciliation never waits for a write. An Event is written after the status of its
+ * object and never delays a status, because a Service needs its address but nothing depends on an Event.
  */
 import type { Clock } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
@@ -11,13 +11,24 @@ import { type EventWrite, keyOfRef, type ObjectSink, type StatusWrite, type Writ
 import type { ObjectRef } from '../../lib/problem.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 
-/** Concurrent writes: enough to hide an API server's latency, few enough not to be throttled by it. */
+/**
+ * Number of concurrent status writes: enough to hide the API server's latency, and few enough to avoid being throttled.
+ */
 const WORKERS = 16
-/** The same for events. After a start with thousands of Services they take longer. */
+/**
+ * Number of concurrent Event writes. After a start with thousands of Services, the Events take longer than the
+ * statuses.
+ */
 const EVENT_WORKERS = 4
-/** Without an API server, all writes fail again and again: only one of them is logged in this time. */
+/**
+ * Minimum interval in milliseconds between warnings about failed writes. While the API server is unavailable, every
+ * write fails repeatedly.
+ */
 const SAY_AGAIN_MS = 60_000
-/** Pending events of one object, and objects of one namespace and kind whose events are queued. Further events are dropped. */
+/**
+ * Maximum number of pending Events per object, and of objects with queued Events per namespace and kind. Further Events
+ * are dropped.
+ */
 export const MAX_EVENTS_PER_OBJECT = 25
 export const MAX_EVENT_BACKLOG_PER_NAMESPACE = 10_000
 
@@ -27,10 +38,11 @@ export type AddressChange = Readonly<{ released: readonly string[]; acquired: re
 type OnOutcome = (outcome: WriteOutcome) => void
 type Pending = { status: StatusWrite | null; events: EventWrite[]; onOutcome: OnOutcome; released?: Set<string> }
 
+/** Writes object statuses and Events asynchronously, coalescing statuses per object and retrying failures. */
 export class Writer {
   readonly #sink: ObjectSink
   readonly #pending = new Map<string, Pending>()
-  /** By address: the objects whose pending status releases it. */
+  /** Maps each address to the keys of the objects whose pending status releases it. */
   readonly #releasing = new Map<string, Set<string>>()
   readonly #queue: WorkQueue
   readonly #events: WorkQueue
@@ -60,9 +72,9 @@ export class Writer {
   }
 
   /**
-   * Replaces the pending status of this object. `onOutcome` is called only if this write was sent. Namespaces are served
-   * round-robin, so the write that releases an acquired address is expedited: otherwise two Services would show the address
-   * until the backlog of the previous holder's namespace is written.
+   * Queues a status write, replacing any pending status of the same object. `onOutcome` is called only if this write is
+   * sent. Namespaces are served round-robin, so the write that releases an acquired address is expedited. Otherwise two
+   * Services would show the address until the backlog of the previous holder's namespace is written.
    */
   status(write: StatusWrite, onOutcome: OnOutcome = () => {}, addresses?: AddressChange): void {
     const key = keyOfRef(write.object)
@@ -79,30 +91,33 @@ export class Writer {
     })
   }
 
-  /** Adds the event unless the same one is pending: while the API server is away, events would pile up. */
+  /**
+   * Queues an Event unless an identical one is pending, so that Events do not pile up while the API server is
+   * unavailable.
+   */
   event(event: EventWrite): void {
     const says = ({ reason, message, uid }: EventWrite) =>
       reason === event.reason && message === event.message && uid === event.uid
     this.#add(event.object, ({ events }) => {
-      // The first event may be in flight, and the latest one describes the current state, so the second one is dropped.
+      // The first Event may be in flight, and the latest one describes the current state, so the second one is dropped.
       if (!events.some(says) && events.push(event) > MAX_EVENTS_PER_OBJECT) events.splice(1, 1)
     })
   }
 
-  /** Drops the pending writes of an object that is gone. */
+  /** Drops the pending writes of a deleted object. */
   forget(object: ObjectRef): void {
     const key = keyOfRef(object)
     this.#clearReleased(key)
     this.#pending.delete(key)
   }
 
-  /** Resolves when everything handed in so far is written. */
+  /** Resolves when all statuses and Events queued so far have been written. */
   async flushed(): Promise<void> {
     await this.#queue.idle()
     await this.#events.idle()
   }
 
-  /** Drops what is not sent yet. Writes under way still report their outcome. */
+  /** Drops all writes that have not been sent yet. In-flight writes still report their outcome. */
   drop(): void {
     for (const pending of this.#pending.values()) {
       pending.status = null
@@ -112,7 +127,7 @@ export class Writer {
     this.#releasing.clear()
   }
 
-  /** Drops what is not sent yet, and takes nothing more. */
+  /** Drops all writes that have not been sent yet and ignores any further ones. */
   close(): void {
     this.#closed = true
     this.drop()
@@ -129,7 +144,10 @@ export class Writer {
     this.#queue.add(key)
   }
 
-  /** Writes one status. If it was replaced meanwhile, its key is queued again, behind those of other namespaces. */
+  /**
+   * Writes the pending status of one object. If the status was replaced in the meantime, its key is queued again behind
+   * those of other namespaces.
+   */
   async #write(key: string): Promise<void> {
     const pending = this.#pending.get(key)
     if (!pending) return
@@ -145,7 +163,7 @@ export class Writer {
     this.#queueEvents(key, pending)
   }
 
-  /** Writes one event of an object whose status is written. */
+  /** Writes the next Event of an object whose status has been written. */
   async #tell(key: string): Promise<void> {
     const pending = this.#pending.get(key)
     const event = pending?.events[0]
@@ -164,7 +182,7 @@ export class Writer {
     released?.clear()
   }
 
-  /** Queues the remaining events of an object, or forgets the object if everything is written. */
+  /** Queues the remaining Events of an object, or removes its entry if everything has been written. */
   #queueEvents(key: string, pending: Pending): void {
     if (pending.status || this.#pending.get(key) !== pending) return
     if (pending.events.length > 0) this.#events.add(key)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Flags and variables of the daemons: those of MetalLB 0.13 to 0.16, with their meanings, and ours. */
+/**
+ * Defines the flags and environment variables of the daemons: those of MetalLB 0.13 to 0.16, with the same meanings,
+ * and those that metallb-ts adds.
+ */
 import { LOG_LEVELS } from '../../lib/log.ts'
 import {
   choice,
@@ -23,7 +26,7 @@ import {
 } from './flag.ts'
 import type { Values } from './read-flags.ts'
 
-/** `--lb-class`, which `check` and `simulate` have, too. */
+/** The `--lb-class` flag, which the `check` and `simulate` commands also accept. */
 export const LB_CLASS = wordList({
   help: 'loadBalancerClasses to handle, by commas; "none" means no class; without it: no class, and all under metallb.io/',
   initial: [],
@@ -32,7 +35,7 @@ export const LB_CLASS = wordList({
 const ONE_ENGINE = 'there is one built-in BGP engine and no FRR beside it'
 const NO_PROFILER = 'there is no profiler to serve'
 
-/** Of all daemons. */
+/** Flags that all daemons accept. */
 const COMMON = {
   kubeconfig: text({
     help: 'how to reach the API server; without it: as a pod in the cluster',
@@ -68,7 +71,7 @@ const COMMON = {
   }),
 }
 
-/** Of controller and speaker. */
+/** Flags that both the controller and the speaker accept. */
 const SHARED = {
   ...COMMON,
   manifests: text({ help: 'take objects from this directory of YAML or JSON instead of a cluster', initial: '' }),
@@ -263,7 +266,10 @@ export const FLEET_FLAGS = {
   }),
 }
 
-/** Variables that select or tune features which this program lacks. The log names those that are set. */
+/**
+ * MetalLB environment variables that have no effect in metallb-ts, each with the reason. A warning is logged for each
+ * one that is set.
+ */
 export const IDLE_VARIABLES: Readonly<Record<string, string>> = {
   METALLB_BGP_TYPE: ONE_ENGINE,
   FRR_CONFIG_FILE: ONE_ENGINE,

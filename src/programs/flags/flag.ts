@@ -1,42 +1,45 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The types of flags. A flag may have an environment variable that stands in for it. */
+/** Defines the types of command-line flags and their parsers. A flag may fall back to an environment variable. */
 import { type Ip, parseIp } from '../../lib/ip.ts'
 import { type Cidr, parseCidr } from '../../lib/prefix.ts'
 import { parseDuration } from '../../model/duration.ts'
 
 export type Flag<T> = Readonly<{
-  /** For --help; starts in lower case, without a full stop. */
+  /** The description in --help. It starts in lower case and has no final period. */
   help: string
   initial: T
-  /** `initial` as a user would write it, if the stored value differs. */
+  /** The default value as a user would write it, if that differs from the stored value. */
   shown?: string
-  /** Environment variable that is read if the flag is not given. */
+  /** The environment variable that is read if the flag is not given. */
   env?: string
-  /** Short name, in commands for people: `-o` for `--output`. */
+  /** The one-letter form of the flag in CLI commands, such as `-o` for `--output`. */
   letter?: string
-  /** The value of the text; undefined if the text is not valid. `before`: the value of the same flag before this one. */
+  /**
+   * Parses the flag's text. Returns undefined if it is invalid. `previous` is the value from an earlier occurrence of
+   * the same flag.
+   */
   parse(text: string, before?: T): T | undefined
-  /** What `parse` accepts, for the error message: `a port from 0 to 65535`. */
+  /** A description of what `parse` accepts, used in error messages: `a port from 0 to 65535`. */
   expected: string
-  /** A switch may stand alone: `--webhook-http2` is `--webhook-http2=true`. */
+  /** Whether the value may be omitted: `--webhook-http2` means `--webhook-http2=true`. */
   isSwitch: boolean
-  /** Why the flag has no effect; logged when it is given. */
+  /** The reason why the flag has no effect. It is logged when the flag is given. */
   idle?: string
 }>
 
 type About<T> = Readonly<{ help: string; initial: T; env?: string; letter?: string; idle?: string }>
 
-/** Any text. */
+/** Defines a flag that accepts any string. */
 export function text(about: About<string>): Flag<string> {
   return { ...about, parse: (value) => value, expected: 'a text', isSwitch: false }
 }
 
-/** A text that may be given any number of times. */
+/** Defines a string flag that may be repeated and collects all of its values. */
 export function texts(about: Omit<About<readonly string[]>, 'initial'>): Flag<readonly string[]> {
   return { ...text({ ...about, initial: '' }), initial: [], parse: (value, before = []) => [...before, value] }
 }
 
-/** A whole number within these bounds. */
+/** Defines a flag that accepts an integer from `min` to `max`, inclusive. */
 export function integer(about: About<number> & Readonly<{ least: number; most: number }>): Flag<number> {
   const { least, most, ...rest } = about
   const parse = (value: string) => {
@@ -46,10 +49,13 @@ export function integer(about: About<number> & Readonly<{ least: number; most: n
   return { ...rest, parse, expected: `a whole number from ${least} to ${most}`, isSwitch: false }
 }
 
-/** The longest delay of a timer is 24 days. */
+/** Maximum failback delay in milliseconds (7 days). A timer cannot wait longer than 24 days. */
 const LONGEST_FAILBACK_MS = 7 * 24 * 3_600_000
 
-/** The words of a GlobalService's `failback`. The value is in milliseconds, and 0 for `immediate`. */
+/**
+ * Defines a flag that accepts the same values as a GlobalService's `failback` field. The value is `manual` or a delay
+ * in milliseconds, with 0 for `immediate`.
+ */
 export function failbackTime(about: Readonly<{ help: string }>): Flag<number | 'manual'> {
   const expected = 'immediate, manual, or a duration from 1s to 168h, such as 10m'
   return { ...about, initial: 0, shown: 'immediate', parse: parseFailback, expected, isSwitch: false }
@@ -61,7 +67,10 @@ function parseFailback(value: string): number | 'manual' | undefined {
   return ms >= 1000 && ms <= LONGEST_FAILBACK_MS ? ms : undefined
 }
 
-/** A duration with Go's units (`100ms`), in milliseconds; 0 turns the feature off. Bounds and default are texts. */
+/**
+ * Defines a flag that accepts a Go duration (`100ms`) and yields milliseconds. 0 is always accepted and disables the
+ * feature. The bounds and the default are duration strings.
+ */
 export function duration(
   about: Readonly<{ help: string; initial: string; least: string; most: string; env?: string }>,
 ): Flag<number> {
@@ -75,7 +84,10 @@ export function duration(
   return { ...rest, initial: initialMs, shown: initial, parse, expected, isSwitch: false }
 }
 
-/** A duration whose default depends on something else; null if it is not given. `example` is for the error message. */
+/**
+ * Defines a duration flag whose default depends on other settings, so its value is null if it is not given. `example`
+ * appears in the error message.
+ */
 export function optionalDuration(
   about: Readonly<{ help: string; example: string; least: string; most: string }>,
 ): Flag<number | null> {
@@ -84,31 +96,45 @@ export function optionalDuration(
   return { ...flag, initial: null }
 }
 
-/** A port of a listener that cannot be turned off, whose default depends on something else; null if it is not given. */
+/**
+ * Defines a port flag for a listener that cannot be disabled. Its default depends on other settings, so its value is
+ * null if it is not given.
+ */
 export function optionalListeningPort(about: Readonly<{ help: string }>): Flag<number | null> {
   return { ...listeningPort({ ...about, initial: 1 }), initial: null }
 }
 
-/** A TCP or UDP port of a listener that cannot be turned off. */
+/** Defines a TCP or UDP port flag (1 to 65535) for a listener that cannot be disabled. */
 export function listeningPort(about: About<number>): Flag<number> {
   return integer({ ...about, least: 1, most: 65_535 })
 }
 
-/** A TCP or UDP port whose default depends on something else; null if it is not given. 0 turns the listener off. */
+/**
+ * Defines a TCP or UDP port flag for which 0 disables the listener. Its default depends on other settings, so its value
+ * is null if it is not given.
+ */
 export function optionalPort(about: Readonly<{ help: string; env?: string }>): Flag<number | null> {
   return { ...integer({ ...about, initial: 0, least: 0, most: 65_535 }), initial: null }
 }
 
-/** Where to listen. Null: nowhere; without an address: on all addresses of the machine. */
+/**
+ * The address and port to listen on. A null `address` means all local addresses, and a null value means not to listen.
+ */
 export type ListeningPlace = Readonly<{ address: Ip | null; port: number }> | null
 
-/** A TCP port, or an IP address, a colon and a port. The default is an empty text: do not listen. */
+/**
+ * Defines a flag that accepts a TCP port or `address:port` to listen on. The default is empty, which means not to
+ * listen.
+ */
 export function listeningPlace(about: Readonly<{ help: string; env?: string }>): Flag<ListeningPlace> {
   const expected = 'a port, or an IP address and a port, such as :179, 192.0.2.1:179 or [2001:db8::1]:179'
   return { ...about, initial: null, parse: placeOf, expected, isSwitch: false }
 }
 
-/** Reads such a place; undefined: it is none. */
+/**
+ * Parses `port`, `:port`, `ipv4:port` or `[ipv6]:port`. Returns null for an empty string and undefined for invalid
+ * input.
+ */
 export function placeOf(value: string): ListeningPlace | undefined {
   if (value === '') return null
   const [, inner, plain = '', digits = ''] = /^(?:\[([^\]]+)\]:|([^:[\]]*):)?(\d{1,5})$/.exec(value) ?? []
@@ -120,10 +146,13 @@ export function placeOf(value: string): ListeningPlace | undefined {
   return address && isBracketed === (address.family === 'ipv6') ? { address, port: number } : undefined
 }
 
-/** A TCP port of another machine; null: none is given. */
+/** The IP address and TCP port of a remote host; null if none is configured. */
 export type RemotePlace = Readonly<{ address: Ip; port: number }> | null
 
-/** An IP address, or one with a colon and a port. `port` is the default. The default of the flag is an empty text. */
+/**
+ * Defines a flag that accepts the IP address of a remote host with an optional port, which defaults to `port`. The flag
+ * is unset by default.
+ */
 export function remotePlace(about: Readonly<{ help: string; port: number; env?: string }>): Flag<RemotePlace> {
   const { port: usual, ...rest } = about
   const parse = (value: string): RemotePlace | undefined => {
@@ -139,7 +168,7 @@ export function remotePlace(about: Readonly<{ help: string; port: number; env?: 
 
 const addressOrNone = (value: string) => (value === '' ? null : parseIp(value))
 
-/** An IP address; null: none is given. */
+/** Defines a flag that accepts an IP address. Its value is null if it is empty or not given. */
 export function optionalAddress(about: Readonly<{ help: string; env?: string }>): Flag<Ip | null> {
   return {
     ...about,
@@ -153,40 +182,45 @@ export function optionalAddress(about: Readonly<{ help: string; env?: string }>)
 const TRUE: ReadonlySet<string> = new Set(['1', 't', 'T', 'TRUE', 'true', 'True'])
 const FALSE: ReadonlySet<string> = new Set(['0', 'f', 'F', 'FALSE', 'false', 'False'])
 
-/** The booleans of Go's flag package, since existing manifests use them. */
+/**
+ * Parses the boolean spellings of Go's flag package, which existing manifests use. Returns undefined for any other
+ * text.
+ */
 function truth(value: string): boolean | undefined {
   if (TRUE.has(value)) return true
   return FALSE.has(value) ? false : undefined
 }
 
-/** A switch: true or false. */
+/** Defines a boolean flag. */
 export function toggle(about: About<boolean>): Flag<boolean> {
   return { ...about, parse: truth, expected: 'true or false', isSwitch: true }
 }
 
-/** A switch whose default depends on something else; null if it is not given. */
+/** Defines a boolean flag whose default depends on other settings, so its value is null if it is not given. */
 export function optionalToggle(about: Readonly<{ help: string; env?: string }>): Flag<boolean | null> {
   return { ...about, initial: null, parse: truth, expected: 'true or false', isSwitch: true }
 }
 
-/** One of these words. */
+/** Defines a flag that accepts one of the strings in `choices`. */
 export function choice<T extends string>(about: About<T> & Readonly<{ words: readonly T[] }>): Flag<T> {
   const { words, ...rest } = about
   const parse = (value: string) => words.find((word) => word === value)
   return { ...rest, parse, expected: `one of ${words.join(', ')}`, isSwitch: false }
 }
 
-/** Words separated by commas. Spaces around them are ignored. */
+/** Defines a flag that accepts a comma-separated list of strings. Spaces around the items are ignored. */
 export function wordList(about: About<readonly string[]>): Flag<readonly string[]> {
   return { ...about, parse: byCommas, expected: 'words separated by commas', isSwitch: false }
 }
 
-/** Words separated by commas; null if the flag is not given. */
+/** Defines a flag that accepts a comma-separated list of strings. Its value is null if it is not given. */
 export function optionalWordList(about: Readonly<{ help: string }>): Flag<readonly string[] | null> {
   return { ...wordList({ ...about, initial: [] }), initial: null, parse: byCommas }
 }
 
-/** Domains separated by commas, in lower case and without a dot at the end. */
+/**
+ * Defines a flag that accepts comma-separated domain names and normalizes them to lower case without a trailing dot.
+ */
 export function domainList(about: About<readonly string[]>): Flag<readonly string[]> {
   const expected = 'domains separated by commas, such as lb.example.com'
   return { ...about, parse: domainsIn, expected, isSwitch: false }
@@ -199,18 +233,18 @@ function domainsIn(value: string): readonly string[] | undefined {
   return domains.every((domain) => DOMAIN.test(domain)) ? domains : undefined
 }
 
-/** A value of something with this name. */
+/** A value with a name, parsed from `NAME=VALUE`. */
 type Named<T> = Readonly<{ name: string; value: T }>
 export type NamedAddress = Named<Ip>
 export type NamedNetwork = Named<Cidr>
 
-/** `NAME=IP` separated by commas. A name may have several addresses. */
+/** Defines a flag that accepts comma-separated `NAME=IP` pairs. A name may have several addresses. */
 export function namedAddressList(about: About<readonly NamedAddress[]>): Flag<readonly NamedAddress[]> {
   const expected = 'names with their addresses, such as a=192.0.2.53,b=198.51.100.53'
   return { ...about, parse: (value) => namedIn(value, parseIp), expected, isSwitch: false }
 }
 
-/** `NAME=PREFIX` separated by commas. A name may have several prefixes. */
+/** Defines a flag that accepts comma-separated `NAME=CIDR` pairs. A name may have several prefixes. */
 export function namedNetworkList(about: About<readonly NamedNetwork[]>): Flag<readonly NamedNetwork[]> {
   const expected = 'names with their networks, such as b=198.51.100.0/24,b=2001:db8::/32'
   return { ...about, parse: (value) => namedIn(value, parseCidr), expected, isSwitch: false }
@@ -226,7 +260,10 @@ function namedIn<T>(list: string, parse: (value: string) => T | undefined): read
   return found.length === words.length ? found : undefined
 }
 
-/** The words of a list such as `a, b`. None if the text is empty, which is how charts leave a flag unset. */
+/**
+ * Splits a comma-separated list such as `a, b` into trimmed items. Returns no items for an empty string, which is how
+ * charts leave a flag unset.
+ */
 export function byCommas(value: string): readonly string[] {
   return value
     .split(',')

@@ -1,36 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the programs of `metallb` have in common: `--help`, and one answer to wrong arguments. */
+/** Implements what all subcommands of `metallb` share: `--help` and the handling of invalid arguments. */
 import { Fault } from '../../lib/fault.ts'
 import { writeText } from '../../lib/output.ts'
 import type { Flag } from './flag.ts'
 import { type Arguments, type Flags, readFlags } from './read-flags.ts'
 
 export type Program = Readonly<{
-  /** One sentence, for `--help`. */
+  /** A one-line description for `--help`. */
   about: string
-  /** What the user writes behind the name, such as `KIND NAME`. */
+  /** The usage of the positional arguments, such as `KIND NAME`. */
   words: string
-  /** `name` is the one that the user wrote, and `args` are the arguments behind it. */
+  /** Runs the command. `name` is the command name as the user typed it, and `args` are the arguments after it. */
   start(name: string, args: readonly string[]): Promise<void>
 }>
 
 type Plan<F extends Flags> = Readonly<{
   about: string
-  /** See `readFlags`. Absent for a daemon. */
+  /** The usage of the positional arguments; see `parseFlags`. Absent for a daemon. */
   words?: string
   flags: F
-  /** The end of `--help`, such as examples. */
+  /** Text that is appended to `--help`, such as examples. */
   notes?: string
   run(given: Arguments<F>, args: readonly string[]): Promise<void>
 }>
 
-/** Exit status for unusable arguments, as in shells and Go programs. For commands also for unusable files. */
+/** Exit status for invalid arguments, as in shells and Go programs. CLI commands also use it for unusable files. */
 const UNUSABLE = 2
 /** Exit status of a daemon that cannot run. */
 const FAILED = 1
 const HELP: ReadonlySet<string> = new Set(['--help', '-help', '-h', '--h'])
 
-/** A program that reads its arguments and runs. A Fault prints one line on stderr, and ends the program. */
+/**
+ * Defines a subcommand that parses its arguments and runs. If it throws an OperationalError, the message is printed to
+ * stderr and the exit status is set.
+ */
 export function program<F extends Flags>(plan: Plan<F>): Program {
   const { about, words = '', flags, run } = plan
   const start = async (name: string, args: readonly string[]): Promise<void> => {
@@ -51,18 +54,18 @@ export function program<F extends Flags>(plan: Plan<F>): Program {
   return { about, words, start }
 }
 
-/** Whether the argument asks for `--help`. */
+/** Returns whether the argument is `--help`, `-h` or another spelling of them. */
 export function isHelp(arg: string): boolean {
   return HELP.has(arg)
 }
 
-/** The text of --help. */
+/** Formats the --help output of a subcommand. */
 export function helpOf(name: string, { about, words = '', flags, notes = '' }: Omit<Plan<Flags>, 'run'>): string {
   const rows = Object.entries(flags).map(([flag, kind]) => [leftOf(flag, kind), describe(kind)] as const)
   return `Usage: metallb ${name} [flags] ${words}`.trimEnd() + `\n\n${about}\n\n${columns(rows)}${notes}`
 }
 
-/** Lines of two columns, with a margin. */
+/** Formats rows of help text as two aligned, indented columns. */
 export function columns(rows: readonly (readonly [left: string, right: string])[]): string {
   const width = Math.max(...rows.map(([left]) => left.length)) + 2
   return rows.map(([left, right]) => `  ${left.padEnd(width)}${right}\n`).join('')

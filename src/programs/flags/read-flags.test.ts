@@ -38,76 +38,92 @@ const ignored = (name: string) => `--${name} is ignored: there is no such flag h
 type Row = [string, readonly string[], Readonly<Record<string, string>>, object, readonly string[]]
 const READ: readonly Row[] = [
   ['nothing', [], {}, {}, []],
-  ['two dashes and =', ['--name=x'], {}, { name: 'x' }, []],
-  ['one dash and =', ['-name=x'], {}, { name: 'x' }, []],
-  ['the value as the next argument', ['--name', 'x', '-count', '7'], {}, { name: 'x', count: 7 }, []],
+  ['--flag=value', ['--name=x'], {}, { name: 'x' }, []],
+  ['-flag=value', ['-name=x'], {}, { name: 'x' }, []],
+  ['a value in the next argument', ['--name', 'x', '-count', '7'], {}, { name: 'x', count: 7 }, []],
   ['an empty value', ['--name='], {}, { name: '' }, []],
-  ['a value with = and a new line', ['--name=a=b\nc'], {}, { name: 'a=b\nc' }, []],
-  ['a switch alone', ['--loud', '--name=x'], {}, { loud: true, name: 'x' }, []],
-  ['a switch said to be false', ['--loud=false'], { LOUD: 'true' }, { loud: false }, []],
-  ['Go’s words for true', ['--secure=T'], {}, { secure: true }, []],
-  ['words with spaces and holes', ['--classes= a, ,b'], {}, { classes: ['a', 'b'] }, []],
-  ['the last of two counts', ['--name=x', '--name=y'], {}, { name: 'y' }, []],
-  ['a variable', [], { NAME: 'x', COUNT: '9' }, { name: 'x', count: 9 }, []],
-  ['a flag before its variable', ['--name=x'], { NAME: 'y' }, { name: 'x' }, []],
-  ['an empty variable is none', [], { COUNT: '' }, {}, []],
+  ['a value that contains = and a newline', ['--name=a=b\nc'], {}, { name: 'a=b\nc' }, []],
+  ['a boolean flag without a value', ['--loud', '--name=x'], {}, { loud: true, name: 'x' }, []],
+  ['a boolean flag set to false', ['--loud=false'], { LOUD: 'true' }, { loud: false }, []],
+  ['Go’s alternative spellings of true', ['--secure=T'], {}, { secure: true }, []],
+  ['a list with spaces and empty items', ['--classes= a, ,b'], {}, { classes: ['a', 'b'] }, []],
+  ['a repeated flag, using the last value', ['--name=x', '--name=y'], {}, { name: 'y' }, []],
+  ['environment variables', [], { NAME: 'x', COUNT: '9' }, { name: 'x', count: 9 }, []],
+  ['a flag that overrides its environment variable', ['--name=x'], { NAME: 'y' }, { name: 'x' }, []],
+  ['an empty environment variable as unset', [], { COUNT: '' }, {}, []],
   [
-    'a variable that cannot be read',
+    'an invalid environment variable, with a warning',
     [],
     { COUNT: 'ten' },
     {},
     ['COUNT is "ten", which is not a whole number from 1 to 9; using 3'],
   ],
   ['a duration', ['--pause=0.02s'], {}, { pause: 20 }, []],
-  ['a duration of nothing', ['--pause=0'], {}, { pause: 0 }, []],
-  ['bounds belong to it', ['--pause=10ms'], { PAUSE: '1m' }, { pause: 10 }, []],
+  ['a zero duration', ['--pause=0'], {}, { pause: 0 }, []],
+  ['a duration equal to the minimum', ['--pause=10ms'], { PAUSE: '1m' }, { pause: 10 }, []],
   [
-    'a variable that is no duration',
+    'an environment variable that is not a duration, with a warning',
     [],
     { PAUSE: '100' },
     {},
     ['PAUSE is "100", which is not 0 or a duration from 10ms to 1m, such as 1.5s; using 1.5s'],
   ],
-  ['an idle flag', ['--old=x'], {}, { old: 'x' }, ['--old is accepted and has no effect: nothing needs it']],
-  ['an idle variable', [], { OLD: 'x' }, { old: 'x' }, ['OLD is accepted and has no effect: nothing needs it']],
-  ['an unknown flag', ['--newer=x=y', '--name=x'], {}, { name: 'x' }, [ignored('newer')]],
-  ['an unknown switch', ['-newer', '--name=x'], {}, { name: 'x' }, [ignored('newer')]],
-  ['an unknown flag and its value', ['--newer', 'x', '--name', 'y'], {}, { name: 'y' }, [ignored('newer')]],
-  ['an unknown flag and an empty value', ['--newer', '', '--name=x'], {}, { name: 'x' }, [ignored('newer')]],
-  ['an unknown flag at the end, twice', ['--newer=1', '--newer'], {}, {}, [ignored('newer')]],
-  ['a name of Object.prototype', ['--constructor=x'], {}, {}, [ignored('constructor')]],
+  [
+    'a flag that has no effect, with a warning',
+    ['--old=x'],
+    {},
+    { old: 'x' },
+    ['--old is accepted and has no effect: nothing needs it'],
+  ],
+  [
+    'an environment variable that has no effect, with a warning',
+    [],
+    { OLD: 'x' },
+    { old: 'x' },
+    ['OLD is accepted and has no effect: nothing needs it'],
+  ],
+  ['an unknown flag, with a warning', ['--newer=x=y', '--name=x'], {}, { name: 'x' }, [ignored('newer')]],
+  ['an unknown flag without a value', ['-newer', '--name=x'], {}, { name: 'x' }, [ignored('newer')]],
+  ['an unknown flag followed by its value', ['--newer', 'x', '--name', 'y'], {}, { name: 'y' }, [ignored('newer')]],
+  ['an unknown flag followed by an empty value', ['--newer', '', '--name=x'], {}, { name: 'x' }, [ignored('newer')]],
+  ['a repeated unknown flag, with one warning', ['--newer=1', '--newer'], {}, {}, [ignored('newer')]],
+  ['a flag named after an Object.prototype property as unknown', ['--constructor=x'], {}, {}, [ignored('constructor')]],
 ]
 for (const [name, argv, env, expected, warnings] of READ) {
-  test(`flags: ${name}`, () => {
+  test(`parseFlags accepts ${name}`, () => {
     const read = readFlags(FLAGS, argv, env)
     assert.deepEqual([read.values, read.warnings], [{ ...DEFAULTS, ...expected }, warnings])
   })
 }
 
 const REFUSED: readonly [string, readonly string[], RegExp][] = [
-  ['a flag that is misspelt', ['--nane=x'], /^there is no flag --nane; did you mean --name\?$/],
+  ['a misspelled flag', ['--nane=x'], /^there is no flag --nane; did you mean --name\?$/],
   [
-    'one with its value behind it',
+    'a misspelled flag that follows an unknown flag',
     ['--newer', '--clases', 'a'],
     /^there is no flag --clases; did you mean --classes\?$/,
   ],
-  ['a word', ['name'], /^"name" is no flag/],
+  ['a positional argument for a daemon', ['name'], /^"name" is no flag/],
   ['a lone dash', ['-'], /^"-" is no flag/],
-  ['two dashes alone', ['--', '--name=x'], /^"--" is no flag/],
-  ['three dashes', ['---name=x'], /is no flag/],
-  ['a word behind the value of an unknown flag', ['--newer=x', 'name'], /^"name" is no flag/],
-  ['no value', ['--name'], /^--name needs a value: a text$/],
-  ['a number out of range', ['--count=10'], /^--count is "10", which is not a whole number from 1 to 9$/],
-  ['a number with a fraction', ['--count=1.5'], /which is not a whole number/],
-  ['a duration without unit', ['--pause=100'], /^--pause is "100", which is not 0 or a duration from 10ms to 1m/],
-  ['a duration that is too short', ['--pause=9ms'], /which is not 0 or a duration/],
-  ['a duration that is too long', ['--pause=61s'], /which is not 0 or a duration/],
-  ['less than nothing', ['--pause=-1s'], /which is not 0 or a duration/],
-  ['no port to listen on', ['--door=0'], /^--door is "0", which is not a whole number from 1 to 65535$/],
-  ['no boolean', ['--loud=yes'], /^--loud is "yes", which is not true or false$/],
+  ['the -- separator for a daemon', ['--', '--name=x'], /^"--" is no flag/],
+  ['a flag with three dashes', ['---name=x'], /is no flag/],
+  ['a positional argument after the value of an unknown flag', ['--newer=x', 'name'], /^"name" is no flag/],
+  ['a flag without its required value', ['--name'], /^--name needs a value: a text$/],
+  ['an integer out of range', ['--count=10'], /^--count is "10", which is not a whole number from 1 to 9$/],
+  ['a fractional number for an integer flag', ['--count=1.5'], /which is not a whole number/],
+  ['a duration without a unit', ['--pause=100'], /^--pause is "100", which is not 0 or a duration from 10ms to 1m/],
+  ['a duration below the minimum', ['--pause=9ms'], /which is not 0 or a duration/],
+  ['a duration above the maximum', ['--pause=61s'], /which is not 0 or a duration/],
+  ['a negative duration', ['--pause=-1s'], /which is not 0 or a duration/],
+  [
+    'port 0 for a listener that cannot be disabled',
+    ['--door=0'],
+    /^--door is "0", which is not a whole number from 1 to 65535$/,
+  ],
+  ['an invalid boolean', ['--loud=yes'], /^--loud is "yes", which is not true or false$/],
 ]
 for (const [name, argv, message] of REFUSED) {
-  test(`flags refuse ${name}`, () => {
+  test(`parseFlags rejects ${name}`, () => {
     assert.throws(() => readFlags(FLAGS, argv, {}), { kind: { code: 'badFlag' }, message })
   })
 }
@@ -140,7 +156,7 @@ const PLACES: readonly (readonly [string, unknown])[] = [
   [':179 ', undefined],
 ]
 for (const [value, expected] of PLACES) {
-  test(`a place to listen at: ${JSON.stringify(value)}`, () => {
+  test(`a listen address flag parses or rejects ${JSON.stringify(value)}`, () => {
     assert.deepEqual(listeningPlace({ help: 'where' }).parse(value), expected)
   })
 }
@@ -156,12 +172,12 @@ const REMOTE: readonly (readonly [string, unknown])[] = [
   ['router.example.com', undefined],
 ]
 for (const [value, expected] of REMOTE) {
-  test(`a place on another machine: ${JSON.stringify(value)}`, () => {
+  test(`a remote endpoint flag parses or rejects ${JSON.stringify(value)}`, () => {
     assert.deepEqual(remotePlace({ help: 'where', port: 179 }).parse(value), expected)
   })
 }
 
-test('nonsense for a place to listen at is answered with what would do', () => {
+test('parseFlags lists the accepted formats when --bgp-listen is invalid', () => {
   assert.throws(() => readFlags(SPEAKER_FLAGS, ['--bgp-listen=bgp'], {}), {
     message:
       '--bgp-listen is "bgp", which is not a port, or an IP address and a port, such as :179, 192.0.2.1:179 or ' +
@@ -169,7 +185,7 @@ test('nonsense for a place to listen at is answered with what would do', () => {
   })
 })
 
-test('--help names default, variable and what has no effect', () => {
+test('formatHelp shows defaults and environment variables, and marks flags that have no effect', () => {
   const help = helpOf('teller', { about: 'Tells.', flags: FLAGS })
   assert.match(help, /^Usage: metallb teller \[flags\]\n/)
   assert.match(help, /--count VALUE {2,}how many \(default 3, env COUNT\)\n/)
@@ -177,21 +193,25 @@ test('--help names default, variable and what has no effect', () => {
   assert.match(help, /--old VALUE {2,}of old \(no effect here, env OLD\)\n/)
 })
 
-/** Arguments in the manifests and charts of MetalLB 0.13 to 0.16, and in guides for them. */
+/** Arguments that appear in the manifests and charts of MetalLB 0.13 to 0.16 and in third-party guides. */
 const METALLB: readonly [string, 'controller' | 'speaker', readonly string[]][] = [
-  ['manifests of 0.13 to 0.15', 'controller', ['--port=7472', '--log-level=info']],
-  ['manifests of 0.13 to 0.15', 'speaker', ['--port=7472', '--log-level=info']],
-  ['manifests of 0.16', 'controller', ['--port=9120', '--log-level=info']],
-  ['a guide', 'controller', ['--log-level=info', '--port=7472', '--webhook-mode=enabled']],
+  ['the MetalLB 0.13 to 0.15 manifests', 'controller', ['--port=7472', '--log-level=info']],
+  ['the MetalLB 0.13 to 0.15 manifests', 'speaker', ['--port=7472', '--log-level=info']],
+  ['the MetalLB 0.16 manifests', 'controller', ['--port=9120', '--log-level=info']],
+  ['a third-party guide', 'controller', ['--log-level=info', '--port=7472', '--webhook-mode=enabled']],
   [
-    'the chart',
+    'the MetalLB chart',
     'controller',
     ['--port=9120', '--health-probe-port=17472', '--log-level=info', '--lb-class=a', '--webhook-mode=onlywebhook'],
   ],
-  ['the chart', 'speaker', ['--port=9120', '--ml-wan-config', '--ignore-exclude-lb', '--bgp-debounce-timeout=100']],
+  [
+    'the MetalLB chart',
+    'speaker',
+    ['--port=9120', '--ml-wan-config', '--ignore-exclude-lb', '--bgp-debounce-timeout=100'],
+  ],
   ['frr-k8s', 'speaker', ['--frrk8s-namespace=x', '--frrk8s-secret-passthrough=true', '--host=192.0.2.1']],
   [
-    'every word about certificates',
+    'certificate and TLS configuration',
     'controller',
     [
       '--disable-cert-rotation=true',
@@ -206,29 +226,33 @@ const METALLB: readonly [string, 'controller' | 'speaker', readonly string[]][] 
     ],
   ],
   [
-    'the member list by flags',
+    'memberlist configuration',
     'speaker',
     ['--ml-bindaddr=192.0.2.1', '--ml-bindport=7946', '--ml-labels=app=metallb', '--ml-secret-key-path=/etc/ml'],
   ],
-  ['manifests after 0.16', 'speaker', ['--gratuitous-arp-interval=60']],
-  ['the watch', 'speaker', ['--l2-watch-interval=50ms', '--l2-watch-port=7947']],
-  ['a guide that asks a speaker', 'speaker', ['--memberlist-debug']],
-  ['the profiler', 'speaker', ['--pprof-bind-address=:6060', '--pod-name=p', '--namespace=n', '--kubeconfig=/k']],
+  ['MetalLB manifests after 0.16', 'speaker', ['--gratuitous-arp-interval=60']],
+  ['BFD between speakers', 'speaker', ['--l2-watch-interval=50ms', '--l2-watch-port=7947']],
+  ['memberlist debugging', 'speaker', ['--memberlist-debug']],
+  [
+    'pprof and Pod identity',
+    'speaker',
+    ['--pprof-bind-address=:6060', '--pod-name=p', '--namespace=n', '--kubeconfig=/k'],
+  ],
 ]
 for (const [name, program, argv] of METALLB) {
-  test(`the ${program} accepts the arguments of ${name}`, () => {
+  test(`the ${program} accepts the flags for ${name}`, () => {
     const flags = program === 'controller' ? CONTROLLER_FLAGS : SPEAKER_FLAGS
     assert.doesNotThrow(() => readFlags(flags, argv, {}))
   })
 }
 
-test('domains, without the dot at their end', () => {
+test('a domain list flag normalizes case and trailing dots and rejects invalid domains', () => {
   const { parse } = domainList({ help: '', initial: [] })
   assert.deepEqual(parse('LB.example.com., internal'), ['lb.example.com', 'internal'])
   for (const wrong of ['*.example.com', 'a..b', 'a b']) assert.equal(parse(wrong), undefined, wrong)
 })
 
-test('addresses with names, of which one may have several', () => {
+test('a named address list flag allows several addresses per name and rejects malformed pairs', () => {
   const { parse } = namedAddressList({ help: '', initial: [] })
   const shown = parse('a=192.0.2.53, b=198.51.100.53,a=2001:db8::53')?.map(
     ({ name, value }) => `${name} ${formatIp(value)}`,
@@ -237,7 +261,7 @@ test('addresses with names, of which one may have several', () => {
   for (const wrong of ['a', '=192.0.2.1', 'a=b']) assert.equal(parse(wrong), undefined, wrong)
 })
 
-test('networks with names', () => {
+test('a named network list flag parses NAME=CIDR pairs and rejects a bare address', () => {
   const { parse } = namedNetworkList({ help: '', initial: [] })
   const shown = parse('b=198.51.100.0/24,b=2001:db8::/32')?.map(({ name, value }) => `${name} ${formatCidr(value)}`)
   assert.deepEqual(shown, ['b 198.51.100.0/24', 'b 2001:db8::/32'])

@@ -1,31 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads arguments as Go's flag package does (`-x`, `--x`, `--x=value`, `--x value`), since existing manifests were
- * written for programs that use it. A wrong flag ends the start with one sentence. A wrong environment variable causes a
- * warning and the default is used, since the variable may be set for a whole cluster.
+ * Parses arguments like Go's flag package (`-x`, `--x`, `--x=value`, `--x value`), because existing manifests were
+ * written for programs that use it. An invalid flag aborts startup with a one-line error. An invalid environment
+ * variable only causes a warning and the default is used, because the variable may be set for a whole cluster.
  *
- * A daemon takes flags only. An unknown flag may be a newer one of MetalLB: it causes a warning, unless it resembles one
- * of ours. A command for people also takes words, and a letter for some flags (`-o json`), but no unknown flag.
+ * A daemon accepts only flags. An unknown flag may come from a newer MetalLB, so it only causes a warning unless it
+ * resembles a known flag. A CLI command also accepts positional arguments and one-letter flags (`-o json`), but rejects
+ * unknown flags.
  */
 import { Fault } from '../../lib/fault.ts'
 import { nearest } from '../../lib/nearest.ts'
 import type { Flag } from './flag.ts'
 
-// Here the types of the values do not matter.
+// The types of the individual flag values do not matter here.
 export type Flags = Readonly<Record<string, Flag<unknown>>>
 export type Values<F extends Flags> = { readonly [Name in keyof F]: F[Name] extends Flag<infer T> ? T : never }
 type Environment = Readonly<Record<string, string | undefined>>
 
 export type Arguments<F extends Flags> = Readonly<{
   values: Values<F>
-  /** The arguments that are no flags. */
+  /** The positional arguments, in order. */
   words: readonly string[]
   warnings: readonly string[]
 }>
 
 /**
- * Reads `argv` (without the program's name) and `env`; neither is changed. `expected` names the words of a command, such
- * as `KIND [NAME]` or `PATH...`; null: a daemon. Throws Fault `badFlag`, whose message says what is wrong.
+ * Parses flags from `argv` (without the command name) and `env`, modifying neither. `argsUsage` describes the
+ * positional arguments of a CLI command, such as `KIND [NAME]` or `PATH...`, and is null for a daemon. Throws an
+ * OperationalError with code `badFlag` for invalid arguments.
  */
 export function readFlags<F extends Flags>(
   flags: F,
@@ -33,7 +35,10 @@ export function readFlags<F extends Flags>(
   env: Environment,
   expected?: string | null,
 ): Arguments<F>
-/** Each value has the type of its flag's `parse` and `initial`, which only the types of the caller know. */
+/**
+ * Implements the overload above without value types. Each value has the type of its flag's `parse` and `defaultValue`,
+ * which is known only at the call site.
+ */
 export function readFlags(
   flags: Flags,
   argv: readonly string[],
@@ -47,7 +52,7 @@ export function readFlags(
   const rest = [...argv]
   for (let arg = rest.shift(); arg !== undefined; arg = rest.shift()) {
     if (isCommand && (arg === '--' || !arg.startsWith('-') || arg === '-')) {
-      // Nothing behind `--` is a flag.
+      // All arguments after `--` are positional.
       words.push(...(arg === '--' ? rest.splice(0) : [arg]))
       continue
     }
@@ -59,7 +64,8 @@ export function readFlags(
     }
     refuse(arg, name, { flags, isCommand })
     unknown.add(name)
-    // An unknown flag may be a switch or take a value. An argument that is no flag can only be its value.
+    // An unknown flag may or may not take a value. A daemon has no positional arguments, so a following non-flag
+    // argument must be its value.
     if (text === undefined && rest[0]?.startsWith('-') === false) rest.shift()
   }
   if (isCommand) checkNumber(words, expected)
@@ -73,7 +79,7 @@ export function readFlags(
   return { values: Object.fromEntries(values), words, warnings }
 }
 
-/** The name of the flag, and its text if that is in the same argument. */
+/** Splits an argument into the flag name and its value, if the value is in the same argument. */
 function partsOf(arg: string, flags: Flags): readonly [name: string, text?: string] {
   const [, letter, behind] = /^-([a-z])=?([\s\S]*)$/.exec(arg) ?? []
   const meant = Object.keys(flags).find((name) => letter !== undefined && flags[name]?.letter === letter)
@@ -91,7 +97,10 @@ function valueOf(flag: Flag<unknown>, { name, text }: Given, before: unknown): u
   return value
 }
 
-/** Refuses an unknown flag, unless it may be ignored. An ignored `--lb-clas` would take over the Services of others. */
+/**
+ * Throws for an unknown flag unless it is safe to ignore. Ignoring a typo such as `--lb-clas` would take over the
+ * Services of other load balancers.
+ */
 function refuse(arg: string, name: string, { flags, isCommand }: Readonly<{ flags: Flags; isCommand: boolean }>): void {
   if (name === '') throw badFlag(`${JSON.stringify(arg)} is no flag; this program takes flags only`)
   const meant = nearest(name, Object.keys(flags))

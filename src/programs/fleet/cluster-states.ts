@@ -3,10 +3,10 @@ import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { RemoteClusters } from './others/other-clusters.ts'
 
-/** Since when a cluster can be read, or not. `problem` is '' if it can. */
+/** Whether a remote cluster is readable, and since when. `problem` is '' if it is readable. */
 type ClusterState = Readonly<{ isReached: boolean; sinceMs: number; problem: string; code: string }>
 
-/** Remembers since when each other cluster can be read or not, and logs each change once. */
+/** Tracks since when each remote cluster has been readable or unreadable, and logs each transition once. */
 export class ClusterStates {
   readonly #states = new Map<string, ClusterState>()
   readonly #clock: Clock
@@ -17,19 +17,19 @@ export class ClusterStates {
     this.#log = log
   }
 
-  /** By cluster. */
+  /** Connectivity of all remote clusters, keyed by cluster name. */
   get all(): ReadonlyMap<string, ClusterState> {
     return this.#states
   }
 
-  /** Looks at all clusters. */
+  /** Updates the connectivity of all remote clusters and drops those that were removed. */
   compare(others: RemoteClusters): void {
     const { names } = others
     for (const name of this.#states.keys()) if (!names.includes(name)) this.#states.delete(name)
     for (const name of names) {
       const problem = others.problemOf(name)
       const isReached = others.get(name)?.isAlive ?? false
-      if (!problem && !isReached) continue // nobody knows yet
+      if (!problem && !isReached) continue // The cluster's state is not known yet.
       this.#set(name, { isReached, problem: problem?.message ?? '', code: problem?.code ?? '' })
     }
   }

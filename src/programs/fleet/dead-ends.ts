@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A balancer can only hope for clusters from which nothing comes back, if ours is cut off and its application fails. It then
- * counts as failing, so that routers prefer the balancers of the other clusters.
+ * Detects balancers whose only remaining backends are unresponsive clusters, as happens when the local cluster is
+ * isolated and its application fails. The balancer is then treated as failing, so that routers prefer the balancers of
+ * other clusters.
  */
 
 import type { FleetOutcome } from '../../fleet/outcome-types.ts'
@@ -10,19 +11,25 @@ import { LEADS_TO } from '../../model/fleet.ts'
 import { isVisibleTo } from '../../model/tenancy.ts'
 
 export class DeadEnds {
-  /** GlobalServices, `namespace/name`, whose best cluster is one about which nobody knows anything. */
+  /** `namespace/name` of the GlobalServices whose best target is a cluster of unknown health. */
   readonly #unknown = new Set<string>()
-  /** The GlobalServices of balancers. */
+  /** `namespace/name` of the GlobalServices that expose a balancer. */
   readonly #balancers = new Set<string>()
 
   readonly #namespace: string
 
-  /** `namespace` is ours. Only a balancer in it may depend on GlobalServices of other namespaces, since its status shows their state. */
+  /**
+   * `namespace` is the fleet controller's namespace. Only a balancer in it may depend on GlobalServices of other
+   * namespaces, because its status reveals their state.
+   */
   constructor(namespace: string) {
     this.#namespace = namespace
   }
 
-  /** Takes what was decided; null: the GlobalService is gone. Returns the balancers about which to decide again. */
+  /**
+   * Records the evaluation of a GlobalService, or its deletion if null. Returns the balancers that must be reconciled
+   * again.
+   */
   take(key: string, outcome: Pick<FleetOutcome, 'choices' | 'targets'> | null): readonly string[] {
     if (!outcome) this.#balancers.delete(key)
     const isUnknown = outcome?.choices.find(({ name }) => name === outcome.targets[0]?.cluster)?.flaw === 'unknown'
@@ -32,7 +39,10 @@ export class DeadEnds {
     return [...this.#balancers]
   }
 
-  /** Why the balancer with this GlobalService should get no clients; '': it should, or it is no balancer. */
+  /**
+   * Returns why the balancer exposed by this GlobalService should receive no clients, or '' if it is healthy or the
+   * GlobalService does not expose a balancer.
+   */
   whyNot(key: string, { metadata }: KubeObject): string {
     const services = metadata.annotations[LEADS_TO]?.split(',')
     if (services) this.#balancers.add(key)

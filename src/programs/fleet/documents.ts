@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a running fleet controller answers under /api/v1/. */
+/** Implements the fleet controller's admin API endpoints under /api/v1/. */
 import { type DnsSetup, delegationOf, forwardBlockOf } from '../../fleet/name-servers.ts'
 import type { FleetOutcome } from '../../fleet/outcome-types.ts'
 import { formatIp } from '../../lib/ip.ts'
@@ -26,21 +26,24 @@ export type FleetDocumentSources = Readonly<{
   self: string
   startedMs: number
   leads(): boolean
-  /** Identity of the leader. */
+  /** Returns the identity of the leading replica. */
   leader(): string
   witness: Witness | null
-  /** '' without a witness. */
+  /** Address of the witness, or '' if there is none. */
   witnessAddress: string
   own: OwnCluster
   others: OtherClusters
   states: ClusterStates
   fleet: Fleet
-  /** Null: the clusters have no DNS servers. */
+  /** DNS configuration, or null if the clusters have no DNS servers. */
   dns: DnsSetup | null
   history: History
 }>
 
-/** Returns all documents that every daemon has; those about nodes and routers are empty. */
+/**
+ * Returns the admin API endpoints of the fleet controller. Those about nodes and BGP peers, which every component has,
+ * return empty results.
+ */
 export function fleetDocuments(sources: FleetDocumentSources): Documents {
   const { history, leads, leader } = sources
   return {
@@ -87,7 +90,10 @@ function fleetDocument({
   }
 }
 
-/** This process decides without its API server, too, but then nobody refreshes the status that `kubectl get` shows. */
+/**
+ * Returns the time of the stored status if its heartbeat is overdue. The fleet controller keeps working without its API
+ * server, but the status that `kubectl get` shows is then not refreshed.
+ */
 function findStaleStatus({ globalServices }: OwnCluster, key: string): Pick<FleetServiceDocument, 'staleSinceMs'> {
   const writtenMs = Date.parse(textAt(globalServices.get(key)?.['status'], 'lastHeartbeatTime'))
   return Date.now() - writtenMs > computeStaleAfterMs(globalServices.size) ? { staleSinceMs: writtenMs } : {}
@@ -128,7 +134,7 @@ function serviceOf({ service, choices, status, reports, warnings }: FleetOutcome
   }
 }
 
-/** Such as `lan: 192.168.1.0/24`. */
+/** Formats the name and ranges of an IPAddressPool, such as `lan: 192.168.1.0/24`. */
 function rangesOf({ metadata, spec }: KubeObject): string {
   return `${metadata.name}: ${listAt(spec, 'addresses').join(', ')}`
 }

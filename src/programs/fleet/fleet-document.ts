@@ -1,25 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a running fleet controller answers under /api/v1/fleet. Times are on the wall clock. */
+/** Types of the fleet controller's response to GET /api/v1/fleet. Times are Unix milliseconds. */
 import type { MemberFlaw } from '../../fleet/flaws.ts'
 import type { MemberCode } from '../../fleet/problems.ts'
 import type { MemberHealth } from '../../fleet/sighting.ts'
 
 export type FleetDocument = Readonly<{
-  /** Our own cluster. */
+  /** Name of the local cluster. */
   cluster: string
-  /** Whether it can be reached; null: there is none. */
+  /** Address and reachability of the witness, or null if there is none. */
   witness: Readonly<{ address: string; isReached: boolean }> | null
   clusters: readonly FleetClusterDocument[]
   services: readonly FleetServiceDocument[]
-  /** What the DNS servers of the clusters answer; empty without them. */
+  /** Zones that the clusters' DNS servers serve. Empty if there are no DNS servers. */
   dns: readonly DnsZoneDocument[]
 }>
 
 export type DnsZoneDocument = Readonly<{
   zone: string
-  /** Lines for the zone file of the parent zone. */
+  /** NS and glue records for the zone file of the parent zone. */
   delegation: readonly string[]
-  /** A server block for CoreDNS. */
+  /** CoreDNS server block that forwards the zone. */
   forward: string
 }>
 
@@ -27,28 +27,28 @@ export type FleetClusterDocument = Readonly<{
   name: string
   isReached: boolean
   sinceMs: number
-  /** What is wrong with it; '': nothing. */
+  /** Why the cluster is unreadable, or '' if it has no problem. */
   problem: string
-  /** What its pools contain, such as `lan: 192.168.1.0/24`. */
+  /** Ranges of the cluster's pools, such as `lan: 192.168.1.0/24`. */
   pools: readonly string[]
 }>
 
 export type FleetServiceDocument = Readonly<{
   namespace: string
   name: string
-  /** '': each cluster has its own. */
+  /** The shared address, or '' if each cluster has a separate address. */
   address: string
   hostnames: readonly string[]
   policy: string
-  /** At most one cluster serves. */
+  /** Whether at most one cluster may serve. */
   isStrict?: boolean
-  /** Clusters that clients reach. */
+  /** Clusters that currently receive client traffic. */
   serving: readonly string[]
-  /** One sentence: who serves, and why not the others. */
+  /** Human-readable summary of which clusters serve and why the others do not. */
   message: string
-  /** What works now, and may go wrong. */
+  /** Risks in a configuration that currently works. */
   warnings?: readonly string[]
-  /** The `lastHeartbeatTime` of the status in our API server, if that is overdue; absent otherwise. */
+  /** The `lastHeartbeatTime` of the status in the local API server, present only if it is overdue. */
   staleSinceMs?: number
   members: readonly FleetMemberDocument[]
 }>
@@ -59,12 +59,12 @@ export type FleetMemberDocument = Readonly<{
   sinceMs: number
   flaw: MemberFlaw
   announces: boolean
-  /** Those of its own; none if all clusters share one. */
+  /** The member's addresses. Empty if all clusters share one address. */
   addresses: readonly string[]
-  /** Endpoints that can serve; null: the cluster cannot be reached. */
+  /** Number of endpoints that can serve, or null if the cluster is unreachable. */
   endpoints: number | null
-  /** Of its problem, if that has one. */
+  /** Code of the member's problem, if it has one. */
   code?: MemberCode | undefined
-  /** Why it does not serve, or what is wrong with it; '': nothing. */
+  /** The member's problem or the reason for its last probe failure, or '' if there is neither. */
   problem: string
 }>

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Decides about each GlobalService whenever something has changed, and hands on what is to be written. */
+/**
+ * Reconciles GlobalServices: evaluates each one when its inputs change, and passes the result to the status writer and
+ * the publishers.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import type { FleetMemory } from '../../fleet/decide.ts'
@@ -34,56 +37,63 @@ import type { Strict } from './strict/strict.ts'
 import { ThrottledTask } from './throttled-task.ts'
 
 export type FleetOptions = Readonly<{
-  /** Name of our own cluster. */
+  /** Name of the local cluster. */
   self: string
-  /** The namespace in which we run. */
+  /** Namespace in which the fleet controller runs. */
   namespace: string
   own: OwnCluster
   others: RemoteClusters
-  /** Which addresses the others may name. */
+  /** Addresses that remote clusters are allowed to report. */
   borders: Borders
   states: ClusterStates
   pools: PoolWatch
   prober: Pick<Prober, 'set' | 'sighting'>
-  /** Null: there is none. */
+  /** The witness probe, or null if no witness is configured. */
   witness: Readonly<{ isReached: boolean }> | null
   strict: Pick<Strict, 'view' | 'want' | 'forget'>
   results: Results
   publishers: readonly Publisher[]
-  /** Whether this replica writes. */
+  /** Returns whether this replica is the leader and may write. */
   leads(): boolean
   clock: Clock
   log: Log
 }>
 
-/** What is known of one GlobalService. */
+/** Cached state of one GlobalService. */
 type Entry = {
-  /** Our cluster has it. Otherwise it is here for its names. */
+  /** Whether the GlobalService exists in the local cluster. If not, it is tracked only for its hostnames. */
   isOurs: boolean
-  /** Of the spec as it is written, and of what its fields mean. */
+  /** Hash of the raw spec. `fingerprints` has the hashes of its parsed fields. */
   fingerprint: string
   fingerprints: Fingerprints
-  /** The last valid version. */
+  /** The last valid version of the spec. */
   service: GlobalService
-  /** Of the current version, which may not be valid. */
+  /** Validation errors of the current version. */
   problems: readonly Problem[]
   outcome: FleetOutcome | null
   seen: ReadonlyMap<string, Seen>
-  /** By cluster. */
+  /** Last known addresses, keyed by cluster. */
   addresses: ReadonlyMap<string, readonly Ip[]>
 }
 
-/** How often time itself may change a decision. */
+/**
+ * Interval at which GlobalServices with delayed or manual failback are requeued, because their evaluation depends on
+ * time.
+ */
 const TICK_MS = 1000
 
+/**
+ * Reconciles all GlobalServices of the fleet. Every replica evaluates them, and only the leader writes to the API
+ * server.
+ */
 export class Fleet {
   readonly #options: FleetOptions
   readonly #entries = new Map<string, Entry>()
-  /** What is probed of each GlobalService, by cluster. */
+  /** Probed members, keyed by GlobalService and then by cluster. */
   readonly #probed = new Map<string, ReadonlyMap<string, ProbedMember>>()
   readonly #deadEnds: DeadEnds
   #dirty = new Set<string>()
-  /** Pools may have changed, too. */
+  /** Whether the next sync must reconcile all GlobalServices and compare the pools. */
   #isWide = false
   readonly #task: ThrottledTask
   #isStarted = false
@@ -94,14 +104,17 @@ export class Fleet {
     this.#task = new ThrottledTask(options.clock, () => this.#turn())
   }
 
-  /** All that was decided about our own GlobalServices, by `namespace/name`. */
+  /** Latest evaluations of the local GlobalServices, keyed by `namespace/name`. */
   get outcomes(): ReadonlyMap<string, FleetOutcome> {
     return new Map(
       [...this.#entries].flatMap(([key, { outcome, isOurs }]) => (outcome && isOurs ? [[key, outcome]] : [])),
     )
   }
 
-  /** Begins to decide. Until every other cluster was read or could not be, what was decided before stays. */
+  /**
+   * Starts reconciling. Existing routes and statuses are left unchanged until every remote cluster has been read or
+   * found unreadable.
+   */
   start(): void {
     this.#isStarted = true
     this.#tick()
@@ -112,7 +125,10 @@ export class Fleet {
     this.#isStarted = false
   }
 
-  /** Forgets what was decided and not written: what stands on the Services counts. Call it when this replica begins to lead. */
+  /**
+   * Discards evaluations that were never written, so that the state stored on the Services takes precedence. Call it
+   * when this replica becomes the leader.
+   */
   begin(): void {
     this.#options.results.begin()
     this.#options.pools.begin()
@@ -120,13 +136,16 @@ export class Fleet {
     this.change(null)
   }
 
-  /** Our own objects were read anew since this replica began to lead, at this `acquireTime` of its Lease. */
+  /**
+   * Records that the local objects have been relisted since this replica became the leader. `leaderSince` is the
+   * `acquireTime` of its Lease.
+   */
   confirm(leaderSince: string): void {
     this.#options.results.confirm(leaderSince)
     this.change(null)
   }
 
-  /** `key` is `namespace/name`; null: anything may have changed. */
+  /** Schedules a reconcile of the GlobalService `namespace/name`, or of all GlobalServices if `key` is null. */
   change(key: string | null): void {
     if (key === null) this.#isWide = true
     else this.#dirty.add(key)
@@ -161,11 +180,11 @@ export class Fleet {
     if (isProbingChanged) prober.set(this.#allProbed())
   }
 
-  /** Returns whether other members are to be probed. */
+  /** Reconciles one GlobalService. Returns whether the set of probed members has changed. */
   #reconcile(key: string): boolean {
     const { own, others, publishers } = this.#options
     const copies = listRemoteCopies(others, key)
-    // Clients of a name may ask any DNS server, also that of a cluster without the GlobalService.
+    // A resolver may query any of the DNS servers, including that of a cluster without the GlobalService.
     const object = own.globalServices.get(key) ?? chooseRemoteCopy(copies)
     const isProbingChanged = !own.unread.has(key) && (object ? this.#decide(key, object) : this.#forget(key))
     const entry = this.#entries.get(key)
@@ -174,7 +193,7 @@ export class Fleet {
     return isProbingChanged
   }
 
-  /** Returns whether other members are to be probed. */
+  /** Cleans up after a deleted GlobalService. Returns whether the set of probed members has changed. */
   #forget(key: string): boolean {
     this.#entries.delete(key)
     this.#options.strict.forget(key)
@@ -183,7 +202,10 @@ export class Fleet {
     return this.#probe(key, new Map())
   }
 
-  /** Returns whether other members are to be probed. */
+  /**
+   * Evaluates a GlobalService, then publishes and writes the result. Returns whether the set of probed members has
+   * changed.
+   */
   #decide(key: string, object: KubeObject): boolean {
     const { results, own, leads } = this.#options
     const { entry, problems } = this.#read(key, object)
@@ -228,7 +250,7 @@ export class Fleet {
     for (const balancer of this.#deadEnds.take(key, outcome)) this.change(balancer)
   }
 
-  /** While the object has an error, its last valid version counts. */
+  /** Parses a GlobalService into its cache entry. While the object is invalid, its last valid version stays in use. */
   #read(key: string, object: KubeObject): Readonly<{ entry: Entry | null; problems: readonly Problem[] }> {
     const { self, own, others } = this.#options
     const isOurs = own.globalServices.has(key)
@@ -301,7 +323,7 @@ export class Fleet {
     return { scene, probed }
   }
 
-  /** `why`: it is down for this reason, whatever probes say. */
+  /** Returns the observed health of a member. A non-empty `reason` marks it as down regardless of the probes. */
   #see(
     member: string,
     {
@@ -316,14 +338,14 @@ export class Fleet {
     return seenNow({ ...sight, probed: why === '' ? probed : { ...unseen(nowMs), health: 'down', why }, nowMs })
   }
 
-  /** Whether the last probe of this member succeeded, or its API server answers. */
+  /** Returns whether a member's API server responds or its last probe succeeded. */
   #reaches(key: string, cluster: string): boolean {
     const { others, prober } = this.#options
     if (others.get(cluster)?.isAnswering) return true
     return (prober.sighting(memberKey(key, cluster))?.inRow ?? 0) > 0
   }
 
-  /** Replaces what is probed of a GlobalService, by cluster. Returns whether that has changed. */
+  /** Replaces the probed members of a GlobalService, keyed by cluster. Returns whether they have changed. */
   #probe(key: string, probed: ReadonlyMap<string, ProbedMember>): boolean {
     if (isDeepStrictEqual(this.#probed.get(key) ?? new Map(), probed)) return false
     if (probed.size > 0) this.#probed.set(key, probed)
@@ -331,7 +353,7 @@ export class Fleet {
     return true
   }
 
-  /** By the keys of the prober. */
+  /** Returns the probed members of all GlobalServices, keyed as the prober expects. */
   #allProbed(): ReadonlyMap<string, ProbedMember> {
     const all = new Map<string, ProbedMember>()
     for (const [key, members] of this.#probed) {
@@ -342,7 +364,7 @@ export class Fleet {
 
   #say(service: string, before: readonly string[], { status: { serving, message, report } }: FleetOutcome): void {
     if (isDeepStrictEqual(before, serving)) return
-    // What happened last to one of those that serve no longer, or now, has moved the traffic.
+    // The move is attributed to the latest health transition among the clusters that started or stopped serving.
     const moved = new Set(before).symmetricDifference(new Set(serving))
     const sinceMs = Math.max(0, ...[...moved].map((cluster) => report.sightings.get(cluster)?.sinceMs ?? 0))
     const details = { from: before, to: serving, since: new Date(sinceMs).toISOString() }
@@ -350,12 +372,15 @@ export class Fleet {
   }
 }
 
-/** The key by which a member is probed. */
+/** Returns the prober's key for one member of a GlobalService. */
 function memberKey(service: string, cluster: string): string {
   return `${service}/${cluster}`
 }
 
-/** By cluster; `places` says where to probe each of them. Both the namespace and the cluster can make a probe hang. */
+/**
+ * Returns the members to probe, keyed by cluster. The tenant combines the namespace and the cluster, because either can
+ * make a probe hang.
+ */
 function probedMembers(
   { healthCheck: check }: GlobalService,
   places: ReadonlyMap<string, readonly string[]>,
@@ -366,7 +391,10 @@ function probedMembers(
   return new Map(probed.map(([name, at]) => [name, { check, places: at, tenant: `${namespace}/${name}` }]))
 }
 
-/** The decision of an earlier process, or of another replica. With one address for all, what speakers do counts. */
+/**
+ * Restores the route that a previous process or another replica decided. With a shared address it is read from the
+ * Service annotations, which the speakers act on, and otherwise from the status.
+ */
 function restored({ address }: GlobalService, service: KubeObject | null, { status }: KubeObject): FleetMemory | null {
   const memory = { fineSinceMs: new Map<string, number>(), isRestored: true } as const
   if (!address) {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A compromised cluster `evil` puts hostile values into every field of the spec and the status of its GlobalServices. */
+/**
+ * Tests that a compromised cluster `evil` cannot redirect traffic by putting hostile values into any field of its
+ * GlobalServices.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
@@ -12,13 +15,13 @@ import { createLog } from '../../lib/log.ts'
 import { parseCidr } from '../../lib/prefix.ts'
 import { dnsSetupOf } from './publishers.ts'
 
-/** The only address that `evil` may name. */
+/** The only address that `evil` is allowed to report. */
 const ALLOWED = '198.51.100.7'
 const ALLOWLIST = {
   services: [parseCidr(`${ALLOWED}/32`)].flatMap((value) => (value ? { name: 'evil', value } : [])),
   nodes: [],
 }
-/** Our cluster `a` has only the first one. The honest cluster `b` has the first two. */
+/** The local cluster `a` has only the first GlobalService. The honest cluster `b` has the first two. */
 const [OURS, ONLY_IN_B, ONLY_IN_EVIL] = ['default/shop', 'default/wiki', 'bank/shop']
 const OUR_SPEC = {
   hostnames: [`shop.${ZONE}`, `*.apps.${ZONE}`, `www.eu.${ZONE}`],
@@ -27,7 +30,7 @@ const OUR_SPEC = {
   healthCheck: { http: { path: '/ours' } },
 }
 
-/** Hostile in every position. The wrong types are rare, because one of them makes the whole spec invalid. */
+/** Mixes junk values into a generator. They are rare, because a single one makes the whole spec invalid. */
 function hostile<T>(valid: fc.Arbitrary<T>): fc.Arbitrary<unknown> {
   const junk = fc.constantFrom<unknown>(
     null,
@@ -133,9 +136,9 @@ async function start(): Promise<SimFleet> {
 function checkVictim(world: SimFleet): void {
   const victim = world.get('a')
   const permitted = new Set([ADDRESSES['a'], ADDRESSES['b'], ALLOWED])
-  assert.deepEqual([...victim.published.keys()], [OURS], 'only our own spec reaches the balancer and ExternalDNS')
+  assert.deepEqual([...victim.published.keys()], [OURS], 'only the local spec may reach the balancer and ExternalDNS')
   const balanced = victim.published.get(OURS)?.targets.flatMap(({ ips }) => ips.map(formatIp)) ?? []
-  for (const ip of balanced) assert.ok(permitted.has(ip), `the balancer leads to ${ip}`)
+  for (const ip of balanced) assert.ok(permitted.has(ip), `the balancer sends clients to ${ip}`)
   for (const { check, places } of victim.probed.values()) {
     assert.deepEqual(check.probe, { type: 'http', path: '/ours', host: null, port: null })
     for (const ip of places.map(ipOf))
@@ -148,16 +151,20 @@ function checkVictim(world: SimFleet): void {
     assert.match(name, /^(?=.{1,254}$)(?:\*\.)?(?:[-a-z\d]+\.)*lb\.example\.com\.$/)
     assert.notEqual(name, `ns-a.${ZONE}.`)
     for (const ip of text.match(/[\da-f]+(?:[.:]+[\da-f]+){2,}/g) ?? [])
-      assert.ok(permitted.has(ip), `${name} leads to ${ip}`)
+      assert.ok(permitted.has(ip), `${name} resolves to ${ip}`)
   }
   for (const name of ['shop', 'login.apps', 'y.login.apps', 'y.x.apps', 'www.eu']) {
-    assert.equal(victim.resolve(`${name}.${ZONE}`), ADDRESSES['a'], `${name} is our own`)
+    assert.equal(victim.resolve(`${name}.${ZONE}`), ADDRESSES['a'], `${name} must resolve to the local cluster`)
   }
   assert.notEqual(victim.resolve(`eu.${ZONE}`), 'SERVFAIL', 'QNAME minimisation has to reach www.eu')
-  assert.doesNotMatch(victim.resolve(`wiki.${ZONE}`), /^N/, 'the hostname of b is not denied')
+  assert.doesNotMatch(
+    victim.resolve(`wiki.${ZONE}`),
+    /^N/,
+    'the hostname of cluster b must not get a negative response',
+  )
 }
 
-test('Fleet sends no client and no health check outside the allowlist, whatever a remote cluster writes', async () => {
+test('the fleet controller sends no client or health check outside the allowlist, whatever a remote cluster writes', async () => {
   const objects = fc
     .constantFrom(...FORBIDDEN)
     .chain((address) => fc.array(buildObjects(address), { minLength: 1, maxLength: 4 }))
@@ -179,7 +186,7 @@ const serveAt = (address: string, cluster = 'evil') => ({
   members: [{ cluster, health: 'Up', addresses: [address] }],
 })
 
-test('Fleet answers a remote hostname with an allowed address, and exempts no remote spec.address', async () => {
+test('the fleet controller resolves a remote hostname only to allowed addresses, even if the remote spec.address is another', async () => {
   const world = await start()
   for (const [address, expected] of [
     [ALLOWED, ALLOWED],
@@ -195,7 +202,7 @@ test('Fleet answers a remote hostname with an allowed address, and exempts no re
   }
 })
 
-test('Fleet takes no address that a remote cluster writes in the name of another cluster', async () => {
+test('the fleet controller ignores an address that a remote cluster reports on behalf of another cluster', async () => {
   const world = await start()
   world.nameServers = ['a']
   const spec = { hostnames: [`new.${ZONE}`], clusters: [{ name: 'ghost' }] }
@@ -204,7 +211,7 @@ test('Fleet takes no address that a remote cluster writes in the name of another
   assert.equal(world.get('a').resolve(`new.${ZONE}`), 'SERVFAIL')
 })
 
-test('Fleet answers SERVFAIL if remote clusters disagree on a hostname that our cluster lacks', async () => {
+test('the fleet controller returns SERVFAIL if remote clusters disagree on a hostname that is not defined locally', async () => {
   for (const key of [ONLY_IN_B, ONLY_IN_EVIL]) {
     const world = await start()
     assert.equal(world.get('a').resolve(`wiki.${ZONE}`), ADDRESSES['b'])
@@ -215,7 +222,7 @@ test('Fleet answers SERVFAIL if remote clusters disagree on a hostname that our 
   }
 })
 
-test('Fleet bounds the record sets that deep remote hostnames add', async () => {
+test('the fleet controller limits the number of DNS record sets that deeply nested remote hostnames add', async () => {
   const world = new SimFleet(['a', 'evil'])
   for (let index = 0; index < 200; index++) {
     const [key, hostnames] = [`bank/n${index}`, [`*.${ZONE}`, `${'x.'.repeat(100)}n${index}.${ZONE}`]]
@@ -229,7 +236,7 @@ test('Fleet bounds the record sets that deep remote hostnames add', async () => 
 const listDeepHostnames = (at: number) =>
   Array.from({ length: 8 }, (_, one) => `${'x.'.repeat(100)}n${at}-${one}.${ZONE}`)
 
-test('Fleet does not let a remote wildcard answer for a hostname of another cluster that it could not store', async () => {
+test("the fleet controller does not let a remote wildcard match another cluster's hostname that exceeded the storage limits", async () => {
   const spec = { clusters: [{ name: 'evil' }] }
   const status = { cluster: 'evil', traffic: 'evil', endpoints: 1, announces: true, rank: 0, connected: true }
   const members = [{ cluster: 'evil', health: 'Up', addresses: [ALLOWED] }]
@@ -252,7 +259,7 @@ test('Fleet does not let a remote wildcard answer for a hostname of another clus
   }
 })
 
-test('dnsSetupOf applies the allowlist to the DNS server that a cluster named when it joined', () => {
+test('buildFleetDnsConfig applies the allowlist to the DNS server address of a joined cluster', () => {
   const flags = {
     'dns-zones': [ZONE],
     'dns-name-servers': [{ name: 'a', value: { family: 'ipv4', bits: 1n } }],

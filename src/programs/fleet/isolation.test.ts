@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Namespace isolation as a property, as in controller/isolation.test.ts. Every string of another namespace contains MARK. Nothing
- * that two fleet controllers write on a tenant's GlobalServices and Services during a random history may contain it.
+ * Property test of namespace isolation, like the one for the controller. Every string of another namespace contains
+ * MARK. Nothing that two fleet controllers write to a tenant's GlobalServices and Services during a random history may
+ * contain it.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -19,14 +20,14 @@ const MARK = 'secret'
 const TENANT = 'tenant'
 const FOREIGN = `${MARK}-namespace`
 const CLUSTERS = ['a', 'b']
-/** A hostname that both namespaces ask for. */
+/** A hostname that both namespaces claim. */
 const CONTESTED = `www.${ZONE}`
 
 type World = { fleet: SimFleet; dnsEndpoints: readonly object[]; isListBroken: boolean; writes: StatusWrite[] }
 type Step = (world: World) => void
 
 function addExternalDns(world: World, { own, fleet, publishers }: SimController): void {
-  // An API server names the object that it cannot decode.
+  // The API server's error message includes the name of the object that it cannot decode.
   const message = `cannot decode /registry/externaldns.k8s.io/dnsendpoints/${FOREIGN}/${MARK}`
   const stream = () => {
     if (world.isListBroken) throw new KubeFault({ code: 'unavailable', status: 500, retryAfterMs: null }, message)
@@ -47,7 +48,10 @@ function createWorld(): World {
   return world
 }
 
-/** `prefix` is a part of each string of the GlobalService, except for CONTESTED and for the tenant's guess in LEADS_TO. */
+/**
+ * Generates steps that apply GlobalServices in a namespace. Every string in them contains `prefix`, except
+ * SHARED_HOSTNAME and the tenant's guess in `LEADS_TO`.
+ */
 function generateSteps(namespace: string, prefix: string): fc.Arbitrary<Step> {
   const choices = fc.record({
     clusters: fc.constantFrom(CLUSTERS, CLUSTERS, ['a'], ['b']),
@@ -81,7 +85,9 @@ const steps = fc.oneof(
   ),
 )
 
-/** What the histories must reach. The first three involve objects of the other namespace. */
+/**
+ * Strings that the histories must produce, as a coverage check. The first three involve objects of the other namespace.
+ */
 const EXPECTED = [
   'hostnameTaken',
   'hostnameWrittenTwice',
@@ -91,7 +97,7 @@ const EXPECTED = [
   'fleet.metallb.io/rank',
 ]
 
-test("Fleet: no status or annotation in a tenant's namespace contains a string of another namespace", async () => {
+test("the fleet controller leaks no string of another namespace into a tenant's statuses or annotations", async () => {
   const missing = new Set(EXPECTED)
   const property = fc.asyncProperty(fc.array(steps, { minLength: 15, maxLength: 20 }), async (history) => {
     const world = createWorld()
@@ -114,7 +120,7 @@ for (const [namespace, isTold] of [
   [FOREIGN, true],
   ['metallb-system', true],
 ] as const) {
-  test(`Fleet: ${LEADS_TO} in ${namespace} ${isTold ? 'shows' : 'hides'} the state of a GlobalService in ${FOREIGN}`, async () => {
+  test(`a balancer annotated with ${LEADS_TO} in ${namespace} ${isTold ? 'shows' : 'hides'} the state of a GlobalService in ${FOREIGN}`, async () => {
     const { fleet, writes } = createWorld()
     const [key, spec] = [`${FOREIGN}/shop`, { hostnames: [CONTESTED] }]
     for (const cluster of CLUSTERS) fleet.get(cluster).apply(key, spec)

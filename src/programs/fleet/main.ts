@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb fleet-controller`. Each part is built once, in order, and gets the parts built before it. */
+/** Entry point of `metallb fleet-controller`. Each component is created once, in dependency order. */
 import { isName } from '../../fleet/report.ts'
 import { within } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
@@ -9,7 +9,10 @@ import { whenUsable } from '../daemon/usable-files.ts'
 import type { FleetFlags } from '../flags/daemon-flags.ts'
 import { openReplica } from './replica.ts'
 
-/** Runs until SIGTERM or SIGINT, then releases the Lease. Throws Fault for a wrong flag, and for a port in use. */
+/**
+ * Runs the fleet controller until SIGTERM or SIGINT, then releases the Lease. Throws OperationalError if a flag is
+ * invalid or a port is in use.
+ */
 export async function main(flags: FleetFlags, warnings: readonly string[]): Promise<void> {
   if (!isName(flags.cluster)) {
     const message = `the fleet controller has to know the name of its cluster, with at most 63 letters, digits, "-", "_" and ".": give --cluster or METALLB_CLUSTER`

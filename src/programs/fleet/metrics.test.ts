@@ -6,7 +6,7 @@ import { parseGlobalService } from '../../fleet/parse-global-service.ts'
 import { Metrics } from '../../lib/metrics.ts'
 import { registerFleetMetrics } from './metrics.ts'
 
-/** Cluster a has no Service for its GlobalService. */
+/** Returns the evaluation of a GlobalService whose Service is missing in cluster a. */
 function outcome() {
   const metadata = { namespace: 'default', name: 'shop', labels: {}, annotations: {} }
   const read = parseGlobalService({
@@ -32,13 +32,13 @@ function outcome() {
   })
 }
 
-/** Whether the replica leads, and the problems that it counts. */
+/** Each case has whether the replica is the leader, and the problem codes that it exports. */
 const CASES: readonly (readonly [boolean, readonly string[]])[] = [
   [true, ['memberMissing', 'dnsUnreachable']],
   [false, ['dnsUnreachable']],
 ]
 for (const [leads, expected] of CASES) {
-  test(`a replica that ${leads ? 'leads' : 'does not lead'} counts ${expected.join(' and ')}`, () => {
+  test(`metallb_fleet_problems on a replica that ${leads ? 'leads' : 'does not lead'} includes ${expected.join(' and ')}`, () => {
     const metrics = new Metrics()
     registerFleetMetrics(metrics, {
       leads: () => leads,

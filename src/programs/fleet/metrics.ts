@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The metrics metallb_fleet_*. Only the replica that leads has them, so that sums are correct. But each replica has the problems
- * of names and balancers, because all replicas fill PowerDNS and HAProxy while none leads.
+ * Defines the metallb_fleet_* metrics. Only the leader exports them, so that sums across replicas are correct. DNS and
+ * balancer problems are the exception: every replica exports them, because all replicas configure PowerDNS and HAProxy
+ * while there is no leader.
  */
 
 import type { FleetOutcome } from '../../fleet/outcome-types.ts'
@@ -13,9 +14,9 @@ import type { Publisher } from './publisher.ts'
 export type FleetReadings = Readonly<{
   leads(): boolean
   fleet: Readonly<{ outcomes: ReadonlyMap<string, FleetOutcome> }>
-  /** Of the other clusters. */
+  /** Connectivity of the remote clusters. */
   states: Readonly<{ all: ReadonlyMap<string, Readonly<{ isReached: boolean }>> }>
-  /** What is wrong with our pools. */
+  /** Problems of the local pools. */
   pools: Readonly<{ problems: readonly Problem[] }>
   publishers: readonly Pick<Publisher, 'problemOf'>[]
 }>
@@ -23,6 +24,7 @@ export type FleetReadings = Readonly<{
 const MEMBER = ['namespace', 'name', 'cluster'] as const
 type Member = (typeof MEMBER)[number]
 
+/** Registers the metallb_fleet_* gauges, which are computed from the given sources on each scrape. */
 export function registerFleetMetrics(
   metrics: Metrics,
   { leads, fleet, states, pools, publishers }: FleetReadings,

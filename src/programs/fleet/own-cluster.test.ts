@@ -31,17 +31,17 @@ const slice = (name: string, endpoints: number) => {
 
 const list = (...items: readonly KubeObject[]) => ({ metadata: { resourceVersion: '9' }, items })
 
-test('of all Services, only those of GlobalServices are kept', () => {
+test('LocalClusterCache stores only the Services that back a GlobalService', () => {
   const { own, api } = rig()
   own.take([applied(object('Service')), applied(object('Service', 'other')), applied(object('GlobalService'))], true)
   assert.deepEqual([own.service(KEY) !== null, own.service('default/other')], [true, null])
   assert.deepEqual(api.requests, [])
 })
 
-test('the Service of a new GlobalService is asked for, but what came meanwhile is newer', async () => {
+test('LocalClusterCache fetches the Service of a new GlobalService and prefers watch events received during the fetch', async () => {
   const { own, clock, changed } = rig([list(object('Service')), list(slice('one', 2), slice('two', 1))])
   own.take([applied(object('GlobalService'))], false)
-  assert.ok(own.unread.has(KEY), 'nothing is decided yet')
+  assert.ok(own.unread.has(KEY), 'the GlobalService must be pending until the fetch completes')
   changed.length = 0
   own.take([applied(slice('one', 5))], false)
   await clock.advance(1)
@@ -50,7 +50,7 @@ test('the Service of a new GlobalService is asked for, but what came meanwhile i
   assert.ok(own.service(KEY))
 })
 
-test('endpoints go with their slice, and with the GlobalService', () => {
+test('LocalClusterCache drops endpoints when their EndpointSlice or GlobalService is deleted', () => {
   const { own, changed } = rig()
   own.take([applied(object('GlobalService')), applied(slice('one', 2)), applied(slice('two', 1))], true)
   assert.equal(own.member(KEY, { address: null, healthCheck: null, isStrict: false }).endpoints, 3)
@@ -62,7 +62,7 @@ test('endpoints go with their slice, and with the GlobalService', () => {
   assert.equal(own.member(KEY, { address: null, healthCheck: null, isStrict: false }).endpoints, 0)
 })
 
-test('a Service with annotations of a GlobalService that is gone is remembered until they are removed', () => {
+test('LocalClusterCache keeps a Service without a GlobalService until its fleet annotations are removed', () => {
   const { own } = rig()
   own.take([applied(object('Service', 'demo', {}, { 'fleet.metallb.io/rank': '0' }))], true)
   assert.deepEqual(own.orphans, [KEY])
@@ -70,7 +70,7 @@ test('a Service with annotations of a GlobalService that is gone is remembered u
   assert.deepEqual(own.orphans, [])
 })
 
-test('a Node counts while it has an address and is heard of', () => {
+test('LocalClusterCache reports a change when a Node becomes unreachable, but not for irrelevant Node updates', () => {
   const { own, changed } = rig()
   const addresses = [{ type: 'InternalIP', address: '10.0.0.1' }]
   const conditions = [{ type: 'Ready', status: 'Unknown' }]
@@ -81,7 +81,7 @@ test('a Node counts while it has an address and is heard of', () => {
   assert.deepEqual(changed, [null])
 })
 
-test('addresses of a new Node are ours', () => {
+test('LocalClusterCache protects the addresses of a Node until it is deleted', () => {
   const { own } = rig()
   const ip = { family: 'ipv4', bits: 0x0a00_0001n } as const
   assert.deepEqual(own.around(ip), [])

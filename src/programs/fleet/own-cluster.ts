@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What our own cluster has: GlobalServices, and of the Services and EndpointSlices only those that belong to them. Others
- * may be thousands, and are dropped when they arrive. So when a GlobalService is new, its Service is asked for.
+ * Caches the local cluster's GlobalServices, and only those Services and EndpointSlices that belong to them. The others
+ * may number in the thousands and are dropped on arrival, so the Service of a new GlobalService is fetched explicitly.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { GlobalService } from '../../fleet/global-service.ts'
@@ -27,31 +27,38 @@ export type OwnClusterOptions = Readonly<{
   api: KubeApi
   clock: Clock
   log: Log
-  /** `service` is `namespace/name`; null: all may be affected. */
+  /** Called when the inputs of the GlobalService `namespace/name` change, or with null if all may be affected. */
   onChange(service: string | null): void
 }>
 
-/** Addresses of other clusters that are compared with our networks only once. */
+/** Maximum number of remote addresses for which the lookup of protected networks is cached. */
 const MOST_COMPARED = 10_000
 
+/**
+ * Cache of the local cluster's GlobalServices with their Services and endpoints, and of its nodes, pools and BGP
+ * sessions.
+ */
 export class OwnCluster {
-  /** GlobalServices, by `namespace/name`. */
+  /** GlobalServices, keyed by `namespace/name`. */
   readonly globalServices = new Map<string, KubeObject>()
   readonly pools = new Map<string, KubeObject>()
-  /** New GlobalServices whose Services were not read yet. To decide about them now would take our cluster for empty. */
+  /**
+   * New GlobalServices whose Service has not been fetched yet. Evaluating them now would wrongly treat the Service as
+   * missing.
+   */
   readonly unread = new Set<string>()
   readonly #options: OwnClusterOptions
   readonly #services = new Map<string, KubeObject>()
-  /** By Service, then by the name of the slice. */
+  /** Endpoints, keyed by Service and then by EndpointSlice. */
   readonly #endpoints = new Map<string, Map<string, readonly Endpoint[]>>()
   readonly #nodes = new Map<string, Ip>()
-  /** By the key of the object that names them. */
+  /** Local networks, keyed by the object that defines them. */
   readonly #networks = new Map<string, readonly OwnNetwork[]>()
-  /** By address: those of the networks that contain it. There may be thousands of Nodes. */
+  /** Cache of the protected networks that contain each address. The lookup is expensive with thousands of Nodes. */
   readonly #around = new Map<string, readonly OwnNetwork[]>()
   readonly #sessions = new SessionCache()
   readonly #queue: WorkQueue
-  /** By GlobalService whose Service is being asked for: objects that have changed meanwhile. */
+  /** Keys of the objects that changed during a fetch, keyed by the GlobalService whose Service is being fetched. */
   readonly #asked = new Map<string, Set<string>>()
 
   constructor(options: OwnClusterOptions) {
@@ -67,17 +74,20 @@ export class OwnCluster {
     })
   }
 
-  /** The Service `namespace/name`, if a GlobalService names it, or if it has annotations from one that is gone. */
+  /**
+   * Returns the Service `namespace/name` if it backs a GlobalService or still has the annotations of a deleted one, and
+   * null otherwise.
+   */
   service(key: string): KubeObject | null {
     return this.#services.get(key) ?? null
   }
 
-  /** Services with annotations, whose GlobalService is gone. */
+  /** Keys of the Services that still have fleet annotations although their GlobalService was deleted. */
   get orphans(): readonly string[] {
     return [...this.#services.keys()].filter((key) => !this.globalServices.has(key))
   }
 
-  /** The networks of this cluster that contain the address, and those that no other cluster may name. */
+  /** Returns the local and forbidden networks that contain an IP address. */
   around(ip: Ip): readonly OwnNetwork[] {
     const key = formatIp(ip)
     const value = this.#around.get(key) ?? networksAround(ip, [...this.#networks.values()].flat())
@@ -85,7 +95,7 @@ export class OwnCluster {
     return value
   }
 
-  /** The Service, and the number of its endpoints that can serve. */
+  /** Returns the summary of a GlobalService's local Service and the number of its endpoints that can serve. */
   member(
     key: string,
     global: Pick<GlobalService, 'address' | 'healthCheck' | 'isStrict'>,
@@ -95,15 +105,18 @@ export class OwnCluster {
     return { member: ownMember(scene), endpoints: servingEndpoints(endpoints) }
   }
 
-  /** Returns why routers may keep the routes of the strict Service `namespace/name` for too long; null: no reason, or no Service. */
+  /**
+   * Returns why routers may retain the routes of the strict Service `namespace/name` for too long, or null if they do
+   * not or the Service is missing.
+   */
   findWithdrawalProblem(key: string): MemberProblem | null {
     const service = this.service(key)
     return service && this.#sessions.findProblem(service, this.pools)
   }
 
-  /** Takes the initial objects, and then all changes. */
+  /** Applies a batch of watch events to the cache. `isInitial` is true for the initial list. */
   take(events: readonly ObjectEvent[], isInitial: boolean): void {
-    // These decide which others are kept.
+    // GlobalServices come first, because they determine which other objects are cached.
     for (const event of events) if (event.object.kind === 'GlobalService') this.#takeGlobal(event, isInitial)
     for (const event of events) this.#takeOther(event)
     for (const event of events) this.#sessions.apply(event)
@@ -167,7 +180,7 @@ export class OwnCluster {
   #takeSlice(object: KubeObject, isGone: boolean): void {
     const key = nameOf(object)
     const read = isGone ? null : parseEndpointSlice(object)
-    // Of a deleted slice, only the name may be known.
+    // The delete event of an EndpointSlice may contain only its name.
     const [before] = this.#endpoints.entries().find(([, slices]) => slices.has(key)) ?? []
     if (before !== undefined && before !== read?.service) {
       this.#endpoints.get(before)?.delete(key)
@@ -189,7 +202,10 @@ export class OwnCluster {
     this.#options.onChange(null)
   }
 
-  /** Reads the Service and the EndpointSlices of a new GlobalService. What has changed since is newer. */
+  /**
+   * Fetches the Service and EndpointSlices of a new GlobalService. Watch events that arrive during the fetch take
+   * precedence.
+   */
   async #ask(key: string): Promise<void> {
     const [namespace = '', name = ''] = key.split('/')
     const touched = new Set<string>()
@@ -220,7 +236,7 @@ export class OwnCluster {
   }
 }
 
-/** Kinds that say which networks are ours. */
+/** Kinds whose objects define the networks of the local cluster. */
 const NETWORKED: ReadonlySet<string> = new Set(['Node', 'ServiceCIDR', 'IPAddressPool'])
 
 function nameOf({ metadata }: KubeObject): string {

@@ -18,7 +18,7 @@ function pool(addresses: readonly string[], fields: object = {}): KubeObject {
   return { apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata, spec: { addresses }, ...fields }
 }
 
-test('pools are compared again only when their addresses have changed', () => {
+test('PoolOverlapChecker recomputes overlaps only when pool addresses change', () => {
   const { watch } = rig()
   const others = new Map([['b', [pool(['192.0.2.0/25'])]]])
   watch.compare([pool(['192.0.2.0/24'])], others)
@@ -30,7 +30,7 @@ test('pools are compared again only when their addresses have changed', () => {
   assert.deepEqual(watch.problems, [])
 })
 
-test('a replica that leads again writes what it found, unless the ConfigurationState says so', () => {
+test('PoolOverlapChecker rewrites its result after regaining leadership, unless the ConfigurationState is up to date', () => {
   const { watch, writes } = rig()
   const compare = () => watch.compare([pool(['192.0.2.0/24'])], new Map([['b', [pool(['192.0.2.0/25'])]]]))
   compare()

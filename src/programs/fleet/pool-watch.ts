@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Compares our pools with those of the other clusters, and says in the ConfigurationState `fleet` what overlaps. */
+/**
+ * Compares the local pools with those of the remote clusters, and reports overlaps in the ConfigurationState `fleet`.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { type ClusterPools, fleetProblems } from '../../fleet/overlaps.ts'
 import type { Clock } from '../../lib/clock.ts'
@@ -14,25 +16,26 @@ export type PoolWatchOptions = Readonly<{
   self: string
   namespace: string
   writer: Readonly<{ status(write: StatusWrite): void }>
-  /** Whether this replica writes. */
+  /** Returns whether this replica is the leader and may write. */
   leads(): boolean
   clock: Clock
   log: Log
 }>
 
-/** The name of our ConfigurationState, and the type of its condition. */
+/** Name of the fleet controller's ConfigurationState. */
 const NAME = 'fleet'
 const CONDITION = 'fleetPoolsValid'
 
+/** Reports local IPAddressPools that overlap the pools of remote clusters. */
 export class PoolWatch {
   readonly #options: PoolWatchOptions
   readonly #log: ProblemLog
   #problems: readonly Problem[] = []
-  /** Of the pools that were compared last, what decides about overlaps. */
+  /** The fields that determine overlaps, from the pools that were compared last. */
   #compared: readonly unknown[] = []
-  /** The status of the ConfigurationState; null: there is none. */
+  /** Status of the ConfigurationState in the API server, or null if it does not exist. */
   #found: Fields | null = null
-  /** The same, or what was handed in since. */
+  /** The stored status, or the status queued for writing since then. */
   #said: Fields | null = null
 
   constructor(options: PoolWatchOptions) {
@@ -40,22 +43,25 @@ export class PoolWatch {
     this.#log = new ProblemLog(options.log, (problem) => problem)
   }
 
-  /** Addresses of our pools that other clusters have, too. */
+  /** Overlaps between the local pools and those of remote clusters. */
   get problems(): readonly Problem[] {
     return this.#problems
   }
 
-  /** Takes the status that the ConfigurationState has. */
+  /** Records the status of the ConfigurationState from a watch event. */
   take(status: Fields | null): void {
     this.#found = this.#said = status
   }
 
-  /** Forgets what was handed in, which may not have been sent. Call it when this replica begins to lead. */
+  /** Discards the queued status, which may never have been sent. Call it when this replica becomes the leader. */
   begin(): void {
     this.#said = this.#found
   }
 
-  /** Takes all pools: ours, and those of the others by cluster. */
+  /**
+   * Checks the local pools for overlaps with the remote pools, which are keyed by cluster. The leader also updates the
+   * ConfigurationState.
+   */
   compare(own: readonly KubeObject[], others: ReadonlyMap<string, readonly KubeObject[]>): void {
     const { self, namespace, writer, leads, clock } = this.#options
     const clusters = [...others].map(([name, pools]) => ({ name: `cluster ${name}`, pools }))
@@ -79,7 +85,10 @@ function comparedOf({ metadata: { name, annotations }, spec }: KubeObject): read
   return [name, annotations, spec]
 }
 
-/** An overlap is reported at the last of its clusters, so those of the last cluster are all that it has. */
+/**
+ * Returns all overlaps that involve the last cluster in the list. An overlap is attributed to the later of its
+ * clusters, so none is missed.
+ */
 function overlapsOfLast(clusters: readonly ClusterPools[]): readonly Problem[] {
   return fleetProblems(clusters).flatMap(({ cluster, problem }) => {
     return cluster === clusters.length - 1 && problem.code === 'poolOverlapsCluster' ? problem : []

@@ -5,20 +5,23 @@ import type { RemoteHostnames } from '../../fleet/remote-spec.ts'
 import type { ServiceProblem } from '../../fleet/service-problems.ts'
 
 /**
- * Tells something outside of Kubernetes where to send clients: a DNS server, or a balancer. Every replica hands its decisions
- * to its publishers, whether it holds the Lease or not.
+ * Pushes traffic targets to a system outside Kubernetes, such as a DNS server or a balancer. Every replica passes its
+ * evaluations to its publishers, whether or not it is the leader.
  */
 export type Publisher = Readonly<{
-  /** Takes what was decided about our own GlobalService `namespace/name`; null: we have no valid one. Returns at once. */
+  /**
+   * Publishes the evaluation of the local GlobalService `namespace/name`, or null if there is no valid one. Does not
+   * block.
+   */
   take(key: string, outcome: FleetOutcome | null): void
   /**
-   * Takes the hostnames in remote copies of a GlobalService. `outcome` may rest on a remote spec, so only the DNS server has this
-   * method; null: we cannot tell where these hostnames lead.
+   * Publishes the hostnames in the remote copies of a GlobalService. `evaluation` may be based on a remote spec, so
+   * only the DNS server implements this method. It is null if the targets of these hostnames cannot be determined.
    */
   takeRemote?(key: string, remote: RemoteHostnames, outcome: FleetOutcome | null): void
-  /** All GlobalServices were taken, or there are none. Called after each round of decisions. */
+  /** Called after each sync, once all GlobalServices have been published, even if there are none. */
   settled?(): void
-  /** What is wrong with the publication of this GlobalService; null: nothing. */
+  /** Returns the problem with publishing a GlobalService, or null if there is none. */
   problemOf(key: string): ServiceProblem | null
   close(): void
 }>

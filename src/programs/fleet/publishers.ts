@@ -18,24 +18,30 @@ import type { Publisher } from './publisher.ts'
 import type { ServerPod } from './servers/server-pods.ts'
 
 export type PublishersOptions = Readonly<{
-  /** Name of our own cluster. */
+  /** Name of the local cluster. */
   self: string
   api: KubeApi
   own: OwnCluster
   others: Pick<OtherClusters, 'get' | 'names'>
-  /** Null: this cluster has no DNS server. */
+  /** DNS configuration, or null if this cluster has no DNS server. */
   dns: DnsSetup | null
-  /** Whether this replica holds the Lease. */
+  /** Returns whether this replica is the leader. */
   leads(): boolean
-  /** The Pods of PowerDNS or HAProxy; null: another replica fills them, or they are not known yet. */
+  /** Returns the PowerDNS or HAProxy Pods, or null if another replica configures them or they are not known yet. */
   podsOf(server: 'dns' | 'balancer'): readonly ServerPod[] | null
   clock: Clock
   log: Log
-  /** What `problemOf` says of this GlobalService, `namespace/name`, has changed; null: of any. */
+  /**
+   * Called when the result of `getProblem` changes for the GlobalService `namespace/name`, or with null if it may have
+   * changed for any.
+   */
   onChange(service: string | null): void
 }>
 
-/** Those that are switched on. Each has a line here. Throws Fault for flags that contradict each other. */
+/**
+ * Creates the publishers that the flags enable: PowerDNS, ExternalDNS and HAProxy. Throws OperationalError for
+ * conflicting flags.
+ */
 export function openPublishers(flags: FleetFlags, options: PublishersOptions): readonly Publisher[] {
   return [...openNames(flags, options), ...openExternalDns(flags, options), ...openBalancer(flags, options)]
 }
@@ -70,7 +76,10 @@ function openNames(flags: FleetFlags, common: PublishersOptions): readonly Publi
   return [names]
 }
 
-/** Null: this cluster has no DNS server. The name servers follow the clusters that join and leave. */
+/**
+ * Builds the DNS configuration from the flags, or returns null if this cluster has no DNS server. Its name servers are
+ * updated as clusters join and leave. Throws OperationalError if zones are set without name servers.
+ */
 export function dnsSetupOf(
   flags: Pick<FleetFlags, 'dns-zones' | 'dns-name-servers'>,
   { others, borders, log }: Readonly<{ others: Pick<OtherClusters, 'nameServers'>; borders: Borders; log: Log }>,
@@ -103,9 +112,12 @@ export function dnsSetupOf(
   }
 }
 
-/** Stands where there is no DNS server, and tells those who want names. */
+/**
+ * Placeholder publisher for a cluster without a DNS server. It reports a problem for each GlobalService that has
+ * hostnames.
+ */
 class NoDnsServer implements Publisher {
-  /** The first name of each GlobalService that has some. */
+  /** The first hostname of each GlobalService that has any. */
   readonly #names = new Map<string, string>()
 
   take(key: string, outcome: FleetOutcome | null): void {

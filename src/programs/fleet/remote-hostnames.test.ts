@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the DNS servers of three fleet controllers answer while their specs differ or their links are cut. */
+/** Tests the DNS responses of three fleet controllers while their specs differ or the network is partitioned. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ADDRESSES, SimFleet, ZONE } from '../../../test/sim/fleet-controllers.ts'
@@ -22,7 +22,7 @@ async function resolveEverywhere(world: SimFleet, name: string): Promise<readonl
   return [...world.controllers.values()].map((controller) => controller.resolve(name))
 }
 
-test('Fleet answers both names everywhere while a hostname is renamed one cluster at a time', async () => {
+test('fleet DNS resolves both hostnames everywhere while a hostname is renamed one cluster at a time', async () => {
   const world = await start(['a', 'b', 'c'])
   for (const name of ['b', 'c', 'a']) {
     assert.deepEqual(await resolveEverywhere(world, SHOP), [A, A, A])
@@ -32,7 +32,7 @@ test('Fleet answers both names everywhere while a hostname is renamed one cluste
   assert.deepEqual(await resolveEverywhere(world, SHOP), ['NXDOMAIN', 'NXDOMAIN', 'NXDOMAIN'])
 })
 
-test('Fleet limits the TTL of a hostname that only a remote copy has', async () => {
+test('fleet DNS limits the TTL of a hostname that exists only in a remote copy', async () => {
   const world = await start(['a', 'b'], { ...SPEC, ttl: '1h' })
   world.get('b').apply(KEY, { ...SPEC, ttl: '1h', hostnames: [STORE] })
   await world.settle()
@@ -40,7 +40,7 @@ test('Fleet limits the TTL of a hostname that only a remote copy has', async () 
   assert.deepEqual([findTtl(SHOP), findTtl(STORE)], [3600, 10])
 })
 
-test('Fleet answers SERVFAIL for unknown names while a differing remote spec is too long to store', async () => {
+test('fleet DNS returns SERVFAIL for unknown names while a differing remote spec is too large to store', async () => {
   const spec = { ...SPEC, hostnames: Array.from({ length: 99 }, (_, index) => `number-${index}.${ZONE}`) }
   const world = await start(['a', 'b', 'c'], spec)
   assert.deepEqual(await resolveEverywhere(world, STORE), ['NXDOMAIN', 'NXDOMAIN', 'NXDOMAIN'])
@@ -48,26 +48,26 @@ test('Fleet answers SERVFAIL for unknown names while a differing remote spec is 
   assert.deepEqual(await resolveEverywhere(world, STORE), [A, 'SERVFAIL', 'SERVFAIL'])
 })
 
-test('Fleet does not deny the hostname of a cluster that serves its last valid spec', async () => {
+test('fleet DNS does not return NXDOMAIN for the hostname of a cluster that serves its last valid spec', async () => {
   const world = await start(['a'])
   world.get('a').apply(KEY, { ...SPEC, hostnames: ['not a name'] })
   assert.deepEqual(await resolveEverywhere(world, SHOP), [A, 'SERVFAIL', 'SERVFAIL'])
 })
 
-test('Fleet does not deny a remote hostname while its own copy has never been valid', async () => {
+test('fleet DNS does not return NXDOMAIN for a remote hostname while the local copy has never been valid', async () => {
   const world = await start(['a', 'b'])
   world.get('c').apply(KEY, { ...SPEC, policy: 'none' })
   assert.deepEqual(await resolveEverywhere(world, SHOP), [A, A, 'SERVFAIL'])
 })
 
-test('Fleet denies no name that a cluster serves, in random histories with differing specs', () =>
+test('fleet DNS never returns NXDOMAIN for a served hostname in random histories with differing specs', () =>
   checkHostnameHistories(40, 1))
 
 for (const [title, clusters] of [
-  ['has the GlobalService', ['a', 'b', 'c']],
-  ['lacks the GlobalService', ['a', 'b']],
+  ['with the GlobalService', ['a', 'b', 'c']],
+  ['without the GlobalService', ['a', 'b']],
 ] as const) {
-  test(`a non-member that ${title} answers SERVFAIL while it is cut off, and never names the standby`, async () => {
+  test(`fleet DNS in an isolated non-member cluster ${title} returns SERVFAIL and never the standby`, async () => {
     const world = await start(clusters)
     world.setCut('c', 'a', true)
     assert.deepEqual(await resolveEverywhere(world, SHOP), [A, A, A])
@@ -77,7 +77,7 @@ for (const [title, clusters] of [
     assert.deepEqual(await resolveEverywhere(world, SHOP), [A, A, A])
   })
 
-  test(`a non-member that ${title} does not name a drained member that it cannot read`, async () => {
+  test(`fleet DNS in a non-member cluster ${title} does not return a drained member that is unreadable`, async () => {
     const world = await start(clusters)
     world.get('a').apply(KEY, SPEC, { annotations: { 'fleet.metallb.io/drain': 'true' } })
     await world.settle()
@@ -85,7 +85,7 @@ for (const [title, clusters] of [
     assert.deepEqual(await resolveEverywhere(world, SHOP), [B, B, B])
   })
 
-  test(`a non-member that ${title} does not name the standby if it has never read the serving member`, async () => {
+  test(`fleet DNS in a non-member cluster ${title} does not return the standby if it has never read the serving member`, async () => {
     const world = await start([])
     world.setCut('c', 'a', true)
     for (const name of clusters) world.get(name).apply(KEY, SPEC)
@@ -93,7 +93,7 @@ for (const [title, clusters] of [
   })
 }
 
-test('a member without endpoints answers SERVFAIL while it is cut off', async () => {
+test('fleet DNS in an isolated member without endpoints returns SERVFAIL', async () => {
   const spec = { ...SPEC, clusters: [...SPEC.clusters, { name: 'c' }] }
   const world = await start(['a', 'b'], spec)
   world.get('c').apply(KEY, spec, { endpoints: 0 })
@@ -102,7 +102,7 @@ test('a member without endpoints answers SERVFAIL while it is cut off', async ()
   assert.deepEqual(await resolveEverywhere(world, SHOP), [A, A, 'SERVFAIL'])
 })
 
-test('a non-member that is cut off names all members if it has the only DNS server', async () => {
+test('fleet DNS in an isolated non-member cluster returns all members if it is the only DNS server', async () => {
   const world = await start(['a', 'b', 'c'])
   world.nameServers = ['c']
   for (const name of ['a', 'b']) world.setCut('c', name, true)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One of several fleet controllers of a cluster. All of them look and decide, and the one that holds the Lease writes. */
+/**
+ * Wires up one fleet controller replica. All replicas of a cluster watch, probe and evaluate, and only the elected
+ * leader writes.
+ */
 import {
   BGP_ADVERTISEMENTS,
   BGP_SESSION_STATES,
@@ -44,12 +47,15 @@ import { IssuerPublisher } from './strict/issuer-publisher.ts'
 import { isForLeases, LeaseServers } from './strict/lease-servers.ts'
 import { Strict } from './strict/strict.ts'
 
-/** Time limit at shutdown for what is not written yet. The next leader makes the remaining decisions again. */
+/** Time allowed at shutdown for flushing pending writes. The next leader recomputes whatever remains. */
 const MOMENT_MS = 300
 
 type Around = OpenApi & Pick<DaemonBase, 'log' | 'metrics' | 'history' | 'clock'>
 
-/** Sends nothing before the replica is started. After its stop the API client stays open. */
+/**
+ * Creates a fleet controller replica and its admin API endpoints. It sends no requests until it is started, and leaves
+ * the API client open when it stops.
+ */
 export function openReplica(flags: FleetFlags, around: Around): Startable & Readonly<{ documents: Documents }> {
   const { log, metrics, history, api, namespace, clock } = around
   const place = { api, namespace, clock, log }
@@ -59,9 +65,9 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
   const leads = () => !replica.signal.aborted && replica.mayWrite()
   const pods = new ServerPods()
   let isInitial = true
-  // Without an API server nobody leads, and names and balancer still have to follow what happens.
+  // Without an API server there is no leader, but DNS and the balancer must still be kept up to date.
   const podsOf: Common['podsOf'] = (server) => (isInitial || replica.follows() ? null : pods.of(server))
-  // The last leader then goes on renewing the Leases of strict GlobalServices.
+  // In that case the last leader keeps renewing the Leases of strict GlobalServices.
   let hasLed = false
   const ledLast = () => {
     hasLed ||= replica.isNamedHolder
@@ -87,7 +93,8 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
     for (const { type, object } of events) {
       if (object.kind !== CONFIGURATION_STATES.kind) continue
       pools.take(type === 'applied' ? fieldsOf(object['status']) : null)
-      fleet.change(null) // it goes with the Pod that made it, and is made again
+      // The ConfigurationState is garbage-collected with the Pod that created it, and must then be recreated.
+      fleet.change(null)
     }
     own.take(events, isInitial)
     issuer.apply(events)
@@ -100,14 +107,14 @@ export function openReplica(flags: FleetFlags, around: Around): Startable & Read
         hasLed = true
         fleet.begin()
         issuer.reconcile()
-        // After an outage of the API server, the watches may pause for longer than the Lease.
+        // After an API server outage, the watches may back off for longer than the Lease duration.
         const { leaderSince, source } = replica
         supervise(
           'reading our own cluster again',
           source.refresh().then(() => fleet.confirm(leaderSince)),
         )
       },
-      // Another replica decides now. If this one leads again, what it wanted to write would be out of date.
+      // Another replica is the leader now. Pending writes would be stale if this replica became the leader again.
       onFollow: () => writer.drop(),
     })
     if (!replica.signal.aborted) await replica.source.start({ onEvents, onProblems: () => {} })
@@ -128,7 +135,10 @@ type Common = Omit<Around, 'metrics' | 'history'> &
   Pick<PublishersOptions, 'podsOf'> &
   Readonly<{ writer: Writer; leads(): boolean; ledLast(): boolean }>
 
-/** What looks and decides. Each part is told of changes in the others by the fleet. */
+/**
+ * Creates the components that watch, probe and evaluate. They notify the reconciler of changes, and it updates the
+ * other components.
+ */
 function openParts(flags: FleetFlags, place: Common) {
   const { clock, log } = place
   const common = { ...place, self: flags.cluster }
@@ -144,7 +154,8 @@ function openParts(flags: FleetFlags, place: Common) {
   const strict: Strict = new Strict({
     ...common,
     servers: leaseServers,
-    // While our API server is slow, a new leader may be unable to redirect the speakers. The replica that they ask goes on.
+    // While the local API server is slow, a new leader may be unable to redirect the speakers. The replica that they
+    // request permits from keeps renewing.
     writes: () => place.ledLast() || issuer.isPublished,
     podIp: flags['pod-ip'],
     bootMs,

@@ -59,19 +59,22 @@ function outcomeOf(health: MemberHealth, why: string, fields: Partial<FleetSitua
   })
 }
 
-/** What is seen of b: `+` up, `1` and `2` down for one reason or another, `.` 100 ms pass, `m` a minute; and the writes. */
+/**
+ * Each case has a name, a scenario and the expected number of writes. `+`: b is up; `1` and `2`: b is down for
+ * different reasons; `.`: 100 ms pass; `m`: a minute passes.
+ */
 const CASES: readonly (readonly [string, string, number])[] = [
-  ['the first status', '+', 1],
-  ['the same again', '+.+.+', 1],
-  ['but for two heartbeats in a minute', '+.+m+', 3],
-  ['a change soon after is written after 200 ms', '+1', 1],
-  ['as soon as that time is over', '+1..', 2],
-  ['back before that: nothing', '+1+..', 1],
-  ['another reason alone waits for half a minute', '+...1...2...1...2...', 2],
-  ['but is written then', '+...1...2m', 3],
+  ['writes the first status immediately', '+', 1],
+  ['does not rewrite an unchanged status', '+.+.+', 1],
+  ['writes two heartbeats a minute for an unchanged status', '+.+m+', 3],
+  ['delays a change that follows within 200 ms', '+1', 1],
+  ['writes a delayed change once 200 ms have passed', '+1..', 2],
+  ['drops a change that is reverted within 200 ms', '+1+..', 1],
+  ['delays a change of only the failure reason for 30 s', '+...1...2...1...2...', 2],
+  ['writes a changed failure reason after 30 s', '+...1...2m', 3],
 ]
 for (const [name, story, expected] of CASES) {
-  test(`the status of a GlobalService: ${name}: ${story}`, async () => {
+  test(`GlobalServiceStatusWriter ${name} (${story})`, async () => {
     const clock = new SimClock()
     const writes: StatusWrite[] = []
     const writer = { status: (write: StatusWrite) => writes.push(write) }
@@ -97,7 +100,10 @@ for (const [name, story, expected] of CASES) {
   })
 }
 
-/** Runs a Results for this many unchanging GlobalServices against an API server that stores each write. Returns the writes. */
+/**
+ * Runs a status writer for `count` unchanging GlobalServices against a fake API server that stores each write. Returns
+ * the writes after the initial ones.
+ */
 async function collectIdleWrites(count: number, ms: number) {
   const clock = new SimClock()
   const stored = new Map<string, KubeObject>()
@@ -112,7 +118,7 @@ async function collectIdleWrites(count: number, ms: number) {
     const ageMs = clock.wallMs() - Date.parse(textAt(write.status, 'lastHeartbeatTime'))
     writes.push({ key, atMs: clock.monotonicMs(), ageMs })
     stored.set(key, at(`${writes.length + 1}`, object('GlobalService', { status: write.status })))
-    clock.after(10, () => put(key)) // the watch delivers our own write
+    clock.after(10, () => put(key)) // The watch delivers the write back to the writer.
   }
   const results = new Results({ writer: { status }, leads: () => true, clock, onDue: put })
   for (let index = 0; index < count; index++) put(`demo-${index}`)
@@ -121,7 +127,7 @@ async function collectIdleWrites(count: number, ms: number) {
   return writes.slice(count)
 }
 
-test('Results refreshes lastHeartbeatTime of an unchanged status every 30 s, and its own write causes no other', async () => {
+test('GlobalServiceStatusWriter refreshes lastHeartbeatTime every 30 s without triggering further writes', async () => {
   const writes = await collectIdleWrites(1, 100_000)
   assert.deepEqual(
     writes.map(({ atMs, ageMs }) => [atMs, ageMs < 1000]),
@@ -129,13 +135,13 @@ test('Results refreshes lastHeartbeatTime of an unchanged status every 30 s, and
   )
 })
 
-test('Results writes at most one heartbeat a second, and leaves out no GlobalService', async () => {
+test('GlobalServiceStatusWriter writes at most one heartbeat a second and skips no GlobalService', async () => {
   const writes = await collectIdleWrites(50, 80_000)
   assert.equal(new Set(writes.map(({ atMs }) => Math.floor(atMs / 1000))).size, writes.length)
   assert.equal(new Set(writes.map(({ key }) => key)).size, 50)
 })
 
-test('the condition Ready names what is not published and the worst problem of a member', () => {
+test('GlobalServiceStatusWriter lists the publishing problems and the worst member problem in the Ready condition', () => {
   const problems = new Map([['b', { code: 'clusterUnreachable', message: 'no way to b' } as const]])
   const status = writtenFor(outcomeOf('up', '', { problems }), [
     { code: 'dnsUnreachable', message: 'no names' },
@@ -146,7 +152,7 @@ test('the condition Ready names what is not published and the worst problem of a
   assert.equal(textAt(condition, 'message'), 'no names\nno balancer\nno way to b')
 })
 
-/** The status that is written for this outcome. */
+/** Returns the status that is written for an evaluation. */
 function writtenFor(outcome: FleetOutcome, unpublished: FleetResult['unpublished'] = []): unknown {
   const writes: StatusWrite[] = []
   const writer = { status: (write: StatusWrite) => writes.push(write) }
@@ -163,34 +169,38 @@ function writtenFor(outcome: FleetOutcome, unpublished: FleetResult['unpublished
 
 const FAILS = { health: 'down', sinceMs: 0, why: '' } as const
 const BY_HAND = { service: { ...SERVICE, failbackMs: 'manual' } } as const
-/** Name, what differs, and the conditions with their reasons. */
+/** Each case has a name, input overrides, and the expected conditions with their reasons. */
 const CONDITIONS: readonly (readonly [string, Partial<FleetSituation>, string])[] = [
-  ['a serves', {}, 'Ready True Ready'],
-  ['no endpoints', { members: ['a'], own: { ...OWN, endpoints: 0 } }, 'Ready False noClusterServes'],
+  ['a cluster serves', {}, 'Ready True Ready'],
+  ['there are no endpoints', { members: ['a'], own: { ...OWN, endpoints: 0 } }, 'Ready False noClusterServes'],
   [
-    'all fail their checks',
+    'all clusters fail their health checks',
     { sightings: new Map(['a', 'b'].map((name) => [name, FAILS])) },
     'Ready False noClusterServes',
   ],
-  ['routers are too slow', { withdrawal: { code: 'slowWithdrawal', message: '' } }, 'Ready False slowWithdrawal'],
-  ['failback by hand', BY_HAND, 'Ready True Ready, Warning True failbackWithoutWitness'],
   [
-    'a later failback',
+    'route withdrawal is too slow',
+    { withdrawal: { code: 'slowWithdrawal', message: '' } },
+    'Ready False slowWithdrawal',
+  ],
+  ['failback is manual without a witness', BY_HAND, 'Ready True Ready, Warning True failbackWithoutWitness'],
+  [
+    'failback is delayed without a witness',
     { service: { ...SERVICE, failbackMs: 1000 } },
     'Ready True Ready, Warning True failbackWithoutWitness',
   ],
-  ['failback by hand, with a witness', { ...BY_HAND, hasWitness: true }, 'Ready True Ready'],
-  ['failback by hand, with three clusters', { ...BY_HAND, members: ['a', 'b', 'c'] }, 'Ready True Ready'],
+  ['failback is manual with a witness', { ...BY_HAND, hasWitness: true }, 'Ready True Ready'],
+  ['failback is manual with three clusters', { ...BY_HAND, members: ['a', 'b', 'c'] }, 'Ready True Ready'],
 ]
 for (const [name, fields, expected] of CONDITIONS) {
-  test(`the conditions: ${name}: ${expected}`, () => {
+  test(`GlobalServiceStatusWriter sets the conditions "${expected}" when ${name}`, () => {
     const conditions = listAt(writtenFor(outcomeOf('up', '', fields)), 'conditions')
     const words = conditions.map((one) => ['type', 'status', 'reason'].map((key) => textAt(one, key)).join(' '))
     assert.equal(words.join(', '), expected)
   })
 }
 
-test('the annotations of the Service are written once, and again if somebody removes them', () => {
+test('GlobalServiceStatusWriter writes the Service annotations once, and again if they are removed', () => {
   const writes: StatusWrite[] = []
   const writer = { status: (write: StatusWrite) => void (write.object.kind === 'Service' && writes.push(write)) }
   const results = new Results({ writer, leads: () => true, clock: new SimClock(), onDue: () => {} })
@@ -215,8 +225,8 @@ test('the annotations of the Service are written once, and again if somebody rem
   assert.equal(writes.length, 2)
 })
 
-test('a replica that does not lead writes nothing', () => {
-  const writer = { status: () => assert.fail('it writes') }
+test('GlobalServiceStatusWriter writes nothing on a replica that is not the leader', () => {
+  const writer = { status: () => assert.fail('unexpected write') }
   const results = new Results({ writer, leads: () => false, clock: new SimClock(), onDue: () => {} })
   const result = {
     outcome: outcomeOf('up', ''),
@@ -229,7 +239,7 @@ test('a replica that does not lead writes nothing', () => {
   results.release('default/demo', object('Service', {}, { 'fleet.metallb.io/rank': '1' }))
 })
 
-test('a replica that leads again does not rely on what it handed in before, which may not have been sent', () => {
+test('GlobalServiceStatusWriter repeats its writes after regaining leadership, because they may not have been sent', () => {
   const writes: StatusWrite[] = []
   const writer = { status: (write: StatusWrite) => writes.push(write) }
   const results = new Results({ writer, leads: () => true, clock: new SimClock(), onDue: () => {} })

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes what was decided: the status of the GlobalService, and two annotations of its Service. Only what has changed is
- * written, and new reasons alone less often: a failed probe may have another one each time. An unchanged status is
- * written again only for its heartbeat.
+ * Writes the status of each GlobalService and the fleet annotations of its Service. Only changes are written. Changes
+ * that affect only messages have a stricter rate limit, because each failed probe may have a different error. An
+ * unchanged status is rewritten only for its heartbeat.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -21,23 +21,26 @@ import { StatusHeartbeat } from './status-heartbeat.ts'
 
 export type ResultsOptions = Readonly<{
   writer: Readonly<{ status(write: StatusWrite): void }>
-  /** Whether this replica writes. */
+  /** Returns whether this replica is the leader and may write. */
   leads(): boolean
   clock: Clock
-  /** Decide about `namespace/name` again: something was not written yet. */
+  /** Requests another reconcile of the GlobalService `namespace/name`, because a write is pending. */
   onDue(key: string): void
 }>
 
 export type FleetResult = Readonly<{
   outcome: FleetOutcome
-  /** The GlobalService. */
+  /** The GlobalService object. */
   object: KubeObject
   service: KubeObject | null
-  /** Errors of the GlobalService. */
+  /** Validation errors of the GlobalService. */
   problems: readonly Problem[]
-  /** Why clients may not learn of the decision. */
+  /** Problems that keep DNS or the balancer from publishing the result. */
   unpublished: readonly ServiceProblem[]
-  /** This process has found out the health of our own member, and does not repeat what an earlier one wrote. */
+  /**
+   * Whether this process has determined the local member's health itself, instead of repeating what a previous process
+   * wrote.
+   */
   isConfirmed?: boolean
 }>
 
@@ -45,17 +48,18 @@ type Flaw = Problem | MemberProblem | ServiceProblem
 
 type Content = Readonly<{ fields: Fields; flaws: readonly Flaw[]; warnings: readonly Flaw[] }>
 
-/** What was handed to the writer last for an object, and the version of the object at that time. */
+/** The value last queued for writing to an object, and the object's resourceVersion at that time. */
 type Handed = Readonly<{ value: Fields; version: string; atMs: number }>
 
 const STATUS_MS = 200
 const REASONS_MS = 30_000
 
+/** Rate-limited writer of GlobalService statuses and of the fleet annotations on their Services. */
 export class Results {
   readonly #options: ResultsOptions
   readonly #statuses = new Map<string, Handed>()
   readonly #annotations = new Map<string, Handed>()
-  /** GlobalServices whose next write has to wait. */
+  /** Timers of the GlobalServices whose next write is delayed by the rate limit. */
   readonly #due = new Map<string, Readonly<{ atMs: number; timer: Timer }>>()
   readonly #heartbeat: StatusHeartbeat
   #leaderSince = ''
@@ -69,18 +73,22 @@ export class Results {
     this.#heartbeat.close()
   }
 
-  /** Forgets what was handed in, which may not have been sent. Call it when this replica begins to lead. */
+  /** Forgets the queued writes, which may never have been sent. Call it when this replica becomes the leader. */
   begin(): void {
     this.#statuses.clear()
     this.#annotations.clear()
     this.#leaderSince = ''
   }
 
-  /** From now on, each status says that it is from the leader whose Lease has this `acquireTime`. */
+  /** Sets the `leaderSince` field of subsequent statuses to the `acquireTime` of this leader's Lease. */
   confirm(leaderSince: string): void {
     this.#leaderSince = leaderSince
   }
 
+  /**
+   * Writes the Service annotations and the GlobalService status for one reconcile result. Does nothing unless this
+   * replica is the leader.
+   */
   write(key: string, { outcome, object, service, problems, unpublished, isConfirmed }: FleetResult): void {
     const { route, hasService, service: wanted } = outcome
     const address = hasService && wanted.address ? formatIp(wanted.address) : null
@@ -98,12 +106,15 @@ export class Results {
     this.#say(key, object, { fields: { ...statusOf(status), leaderSince }, flaws, warnings })
   }
 
-  /** The GlobalService has errors, and there was no valid version. */
+  /** Writes the validation errors of a GlobalService that has never had a valid version to its Ready condition. */
   refuse(key: string, object: KubeObject, problems: readonly Problem[]): void {
     this.#say(key, object, { fields: {}, flaws: problems, warnings: [] })
   }
 
-  /** The GlobalService is gone. A Service that has left the shared address to others must not announce it again. */
+  /**
+   * Removes the fleet annotations from the Service of a deleted GlobalService. A Service that has withdrawn the shared
+   * address keeps them, so that it does not announce that address again.
+   */
   release(key: string, service: KubeObject | null): void {
     this.#statuses.delete(key)
     this.#heartbeat.forget(key)
@@ -124,7 +135,10 @@ export class Results {
     this.#options.writer.status({ object: refOf(service), status: {}, annotations })
   }
 
-  /** The worst flaw comes first. */
+  /**
+   * Writes the status of a GlobalService if it has changed and the rate limit allows. The problems are ordered most
+   * severe first.
+   */
   #say(key: string, object: KubeObject, { fields, flaws, warnings }: Content): void {
     const { leads, clock, writer } = this.#options
     if (!leads()) return
@@ -135,7 +149,8 @@ export class Results {
     const ready = { type: 'Ready', status: flaws.length > 0 ? 'False' : 'True', flaws }
     const warning = warnings.length > 0 ? [{ type: 'Warning', status: 'True', flaws: warnings }] : []
     const status = { ...fields, conditions: [ready, ...warning].map((one) => conditionOf(now, one, clock.wallMs())) }
-    // For an invalid GlobalService only the conditions are written, so the other fields must go on ageing.
+    // Only the conditions of an invalid GlobalService are written, so its heartbeat must not make the other fields
+    // appear current.
     const isComplete = Object.keys(fields).length > 0
     const isHeartbeatDue = isComplete && this.#heartbeat.isDue(key)
     if (!isHeartbeatDue && isDeepStrictEqual(present(now), present(status))) return
@@ -170,7 +185,10 @@ function keepsWithdrawn({ metadata, status }: KubeObject): boolean {
 
 type Finding = Readonly<{ type: string; status: string; flaws: readonly Flaw[] }>
 
-/** `said` is the status so far. Each flaw has a line in the message, and the first one is the reason. */
+/**
+ * Builds a status condition, keeping the `lastTransitionTime` in `currentStatus` if its value is unchanged. The message
+ * has one line per problem, and the code of the first problem is the reason.
+ */
 function conditionOf(said: Fields, { type, status, flaws }: Finding, wallMs: number): Fields {
   const before = listAt(said, 'conditions').find((one) => textAt(one, 'type') === type)
   const since = textAt(before, 'status') === status ? textAt(before, 'lastTransitionTime') : ''
@@ -188,12 +206,15 @@ function formatTimestamp(wallMs: number): string {
   return `${new Date(wallMs).toISOString().slice(0, 19)}Z`
 }
 
-/** Without the fields that a write removes. */
+/** Returns the fields without the null values, which a write removes. */
 function present(fields: Fields): Fields {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null))
 }
 
-/** Without reasons: the messages of members and conditions, and what is in brackets in the sentence about all of them. */
+/**
+ * Returns a status without failure details: the messages of members and conditions, and the parenthesized parts of the
+ * summary message.
+ */
 function withoutReasons({ message, ...fields }: Fields): Fields {
   return { ...withoutMessages(fields), message: String(message).replace(/\(.*?\)/g, '') }
 }

@@ -1,34 +1,44 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Schedules the refresh of `status.lastHeartbeatTime` of GlobalServices whose status does not change, so that readers can tell a
- * current status from one that a dead or frozen fleet controller left behind.
+ * Schedules the refresh of `status.lastHeartbeatTime` for GlobalServices whose status does not change, so that readers
+ * can distinguish a current status from one that a dead or frozen fleet controller left behind.
  */
 import type { Clock, Timer } from '../../lib/clock.ts'
 
 const PERIOD_MS = 30_000
-/** The rate limit for all GlobalServices together. With more than 30 of them, the period grows instead of the load. */
+/**
+ * Minimum time between heartbeats across all GlobalServices. With more than 30 of them, the period grows instead of the
+ * load.
+ */
 const GAP_MS = 1000
 
-/** Returns the age in ms from which a status counts as stale, in a cluster with this many GlobalServices: three periods. */
+/**
+ * Returns the age in ms at which a GlobalService status is considered stale: three heartbeat periods, which depend on
+ * the number of GlobalServices.
+ */
 export function computeStaleAfterMs(globalServices: number): number {
   return 3 * Math.max(PERIOD_MS, globalServices * GAP_MS)
 }
 
+/** Rate-limited scheduler of heartbeat writes for unchanged GlobalService statuses. */
 export class StatusHeartbeat {
   readonly #clock: Clock
   readonly #onDue: (key: string) => void
-  /** By `namespace/name`, the oldest first: when the status was last written or became due, on the monotonic clock. */
+  /** Monotonic time at which each status was last written or became due, keyed by `namespace/name`, oldest first. */
   readonly #writtenMs = new Map<string, number>()
   readonly #due = new Set<string>()
   #timer: Timer | null = null
 
-  /** `onDue` asks for a reconcile of the GlobalService `namespace/name`. */
+  /** `onDue` requests a reconcile of the GlobalService `namespace/name`. */
   constructor(clock: Clock, onDue: (key: string) => void) {
     this.#clock = clock
     this.#onDue = onDue
   }
 
-  /** Whether the status must be written although it has not changed. The first call starts its schedule. */
+  /**
+   * Returns whether a status must be written for its heartbeat although it has not changed. The first call for a key
+   * starts its schedule.
+   */
   isDue(key: string): boolean {
     if (!this.#writtenMs.has(key)) this.#schedule(key)
     return this.#due.has(key)

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Clock } from '../../lib/clock.ts'
 
-/** A run also seems long if the process was suspended during it. */
+/** Maximum pause after a run. It is capped because a run also appears long if the process was suspended during it. */
 const MAX_PAUSE_MS = 1000
 
 /**
- * Runs synchronous work on request, but for at most half of the time: after each run it pauses for as long as the run took.
- * A remote cluster can cause a full reconciliation with each change, and Lease renewals and permits need the event loop in between.
+ * Runs synchronous work on request for at most half of the time: after each run it pauses for as long as the run took.
+ * A remote cluster can trigger a full reconcile with each change, and Lease renewals and permits need the event loop in
+ * between.
  */
 export class ThrottledTask {
   readonly #clock: Clock
@@ -19,7 +20,10 @@ export class ThrottledTask {
     this.#work = work
   }
 
-  /** Requests a run. Requests before it begins are merged, and a request during a run causes another one. */
+  /**
+   * Requests a run of the task. Requests made before it begins are coalesced, and a request during a run causes another
+   * run.
+   */
   schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true

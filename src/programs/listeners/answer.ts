@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** HTTP answers, sent in slices: the text of 10,000 series must not block the event loop. */
+/** Sends HTTP responses in slices, so that rendering 10,000 metric series does not block the event loop. */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import { Fault } from '../../lib/fault.ts'
 import { supervise } from '../../lib/supervise.ts'
@@ -9,22 +9,25 @@ export type HttpAnswer = Readonly<{
   status: number
   type: string
   pieces: Iterable<string>
-  /** Besides Content-Type. */
+  /** Response headers other than Content-Type. */
   headers?: Readonly<Record<string, string>>
 }>
 export type Respond = (request: IncomingMessage, path: string) => HttpAnswer | Promise<HttpAnswer>
-/** Carries out a request with another method than GET and HEAD; null if there is nothing to do for it. */
+/** Executes a request whose method is neither GET nor HEAD. Returns null if the request is not a known command. */
 export type Obey = (method: string, path: string) => HttpAnswer | Promise<HttpAnswer> | null
 
-/** Characters that are made before the event loop gets its turn: some milliseconds of work. */
+/** Number of characters that are generated before yielding to the event loop, which is a few milliseconds of work. */
 const SLICE_LENGTH = 65_536
 
-/** A plain text of one line. */
+/** Builds a one-line text/plain HTTP response. */
 export function plain(status: number, text: string): HttpAnswer {
   return { status, type: 'text/plain; charset=utf-8', pieces: [`${text}\n`] }
 }
 
-/** Handles GET and HEAD requests by their path. Other methods go to `obey`, or get status 405. */
+/**
+ * Creates an HTTP request listener that passes GET and HEAD requests to `handleRead` and other methods to
+ * `handleCommand`. Responds with status 405 if no command handles the request.
+ */
 export function requestListener(name: string, respond: Respond, obey?: Obey): RequestListener {
   const turns = new Turns()
   return (request, response) => {
@@ -42,7 +45,7 @@ async function handle(
   response: ServerResponse,
   { respond, obey, compute }: Readonly<{ respond: Respond; obey: Obey | undefined; compute: Compute }>,
 ): Promise<void> {
-  request.resume() // request bodies are ignored
+  request.resume() // Request bodies are ignored.
   const { method = '', url = '/' } = request
   const readable = method === 'GET' || method === 'HEAD'
   const path = url.replace(/\?.*$/s, '')
@@ -64,7 +67,7 @@ async function sendPieces(response: ServerResponse, pieces: Iterable<string>, co
   } while (slice.length >= SLICE_LENGTH && !response.destroyed)
 }
 
-/** Joins the next pieces to one slice; the last one may be shorter. */
+/** Joins the next chunks of a response into a slice of at least SLICE_CHARACTERS. The last slice may be shorter. */
 function sliceOf(pieces: Iterator<string>): string {
   let slice = ''
   while (slice.length < SLICE_LENGTH) {
@@ -75,7 +78,7 @@ function sliceOf(pieces: Iterator<string>): string {
   return slice
 }
 
-/** Resolves when the reader has taken what was sent, or is gone. */
+/** Resolves when the response buffer has drained or the client has disconnected. */
 async function roomIn(response: ServerResponse): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
   response.once('drain', resolve).once('close', resolve)

@@ -30,15 +30,15 @@ function* unread(): Generator<number> {
   assert.fail('somebody reads it')
 }
 
-/** A name of our own, since other daemons may run on this machine. */
+/** A component name that is unique to this test process, because other daemons may run on this machine. */
 const program = `test-${process.pid}`
 
 const PLACES = [
-  ['a file in the run directory', { usable: true, path: scratch }],
-  ['the abstract namespace', { usable: false, path: '/nowhere', why: '' }],
+  ['a socket file in the run directory', { usable: true, path: scratch }],
+  ['an abstract socket', { usable: false, path: '/nowhere', why: '' }],
 ] as const
 for (const [name, directory] of PLACES) {
-  test(`a daemon that listens in ${name}`, async () => {
+  test(`queryLocalDaemon reaches a daemon that listens on ${name}`, async () => {
     const readable = { metrics: new Metrics(), documents: () => DOCUMENTS }
     const socket = await openLocalSocket({ program, directory }, locally(readable), log)
     const text = await askLocal({ program, runDirectory: directory.path }, 'state')
@@ -51,7 +51,7 @@ for (const [name, directory] of PLACES) {
 
 const textOf = async (url: string) => [...(await documentAnswer(LONG, 'plan', url)).pieces].join('')
 
-test('a list that is not asked for is not made', async () => {
+test('serveAdminEndpoint does not generate a list that the only parameter excludes', async () => {
   assert.deepEqual(JSON.parse(await textOf('/api/v1/plan?only=short')), { short: 1 })
   assert.deepEqual(JSON.parse(await textOf('/api/v1/plan?only=other')), {})
   await assert.rejects(textOf('/api/v1/plan'), /somebody reads it/)
@@ -67,14 +67,14 @@ const ASKED: readonly (readonly [string, readonly string[]])[] = [
   ['/api/v1/peers?only=%', ['%']],
 ]
 for (const [url, expected] of ASKED) {
-  test(`fields asked for by ${url}`, async () => {
+  test(`serveAdminEndpoint returns the fields selected by ${url}`, async () => {
     const documents = { ...DOCUMENTS, peers: () => Object.fromEntries(ALL.map((field) => [field, 1])) }
     const { pieces } = await documentAnswer(documents, 'peers', url)
     assert.deepEqual(Object.keys(JSON.parse([...pieces].join(''))), expected)
   })
 }
 
-test('no daemon: where it was looked for is said', async () => {
+test('queryLocalDaemon lists the socket paths that it tried if no daemon is running', async () => {
   const asked = askLocal({ program, runDirectory: scratch }, 'state')
   await assert.rejects(asked, (error) => {
     assert.ok(error instanceof Fault)
@@ -83,7 +83,7 @@ test('no daemon: where it was looked for is said', async () => {
   })
 })
 
-test('a daemon that has nothing to tell yet is not silent about it', async () => {
+test('queryLocalDaemon reports that the daemon is still starting', async () => {
   const directory = { usable: true, path: scratch } as const
   const readable = { metrics: new Metrics(), documents: () => null }
   const socket = await openLocalSocket({ program, directory }, locally(readable), log)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Client of a daemon's local socket, for command lines. */
+/** Implements the client that CLI commands use to call a daemon's admin API over its local Unix socket. */
 import { request } from 'node:http'
 import type { Socket } from 'node:net'
 import { Fault, reasonOf } from '../../lib/fault.ts'
@@ -7,18 +7,22 @@ import { peerUserOf } from '../../os/descriptor.ts'
 import { type AnyDocumentName, documentPath } from './documents.ts'
 import { isAdmitted, localPaths } from './local-socket.ts'
 
-/** `refused`: the daemon answered, but not with the document; its answer is in the message. */
+/**
+ * Error codes of the local admin API client. `refused` means that the daemon responded with an error status; the
+ * message contains the response body.
+ */
 export type AskFault = Readonly<{ code: 'noDaemon' | 'refused' }>
 
-/** The program to ask, and the run directory of its socket. */
+/** Identifies a daemon on this machine by its component name and the run directory that contains its socket. */
 export type Daemon = Readonly<{ program: string; runDirectory: string }>
 type Asked = Readonly<{ method: string; path: string }>
 
 const TIMEOUT_MS = 5000
 
 /**
- * Returns the document as JSON text; `asked` are the parameters of its URL. Anybody can take a name in the abstract
- * namespace, so there only a process of root or of our own user is trusted. Throws Fault `noDaemon` and `refused`.
+ * Fetches an admin API endpoint from a local daemon and returns the JSON text. `query` holds the URL parameters. Any
+ * user can bind a name in the abstract socket namespace, so there only a process of root or of the current user is
+ * trusted. Throws an OperationalError with code `noDaemon` or `refused`.
  */
 export async function askLocal(
   daemon: Daemon,
@@ -28,7 +32,10 @@ export async function askLocal(
   return await answerOf(daemon, { method: 'GET', path: documentPath(document, asked) })
 }
 
-/** Sends an order to the daemon and resolves with its answer. Throws as `askLocal`. */
+/**
+ * Sends an admin command to a local daemon and returns the response text. Throws an OperationalError with code
+ * `noDaemon` or `refused`.
+ */
 export async function orderLocal(daemon: Daemon, order: Asked): Promise<string> {
   return (await answerOf(daemon, order)).trim()
 }
@@ -54,7 +61,7 @@ async function ask(socketPath: string, { method, path }: Asked): Promise<{ statu
     response.setEncoding('utf8').on('data', (text: string) => (body += text))
     response.on('end', () => resolve({ status: response.statusCode ?? 0, body })).on('error', reject)
   })
-  // A socket file needs no check, since only its owner can create it there.
+  // A socket file needs no check, because only the owner of the run directory can create it.
   if (socketPath.startsWith('\0')) asking.on('socket', (socket) => socket.once('connect', () => distrust(socket)))
   asking.on('timeout', () => asking.destroy(new Error(`no answer within ${TIMEOUT_MS / 1000} s`)))
   asking.on('error', reject).end()

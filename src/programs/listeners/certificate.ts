@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The certificate of the secure listener: from a directory such as a mounted Secret, which is read every second, or our own. */
+/**
+ * Provides the serving certificate of an HTTPS server. It is either self-signed or reloaded every second from a
+ * directory such as a mounted Secret.
+ */
 import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
@@ -9,7 +12,7 @@ import { Fault, reasonOf } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
 import type { ListenFault } from './listen.ts'
 
-/** PEM texts. */
+/** A TLS certificate and its private key, both PEM-encoded. */
 export type Certificate = Readonly<{ cert: string; key: string }>
 
 const LOOK_MS = 1000
@@ -17,8 +20,9 @@ const YEAR_MS = 365 * 24 * 3600 * 1000
 const HOUR_MS = 3600 * 1000
 
 /**
- * Makes a certificate for /metrics if none is configured. Prometheus is told not to verify it, as with MetalLB's. It is
- * valid for ten years, longer than any process runs, and since an hour ago, in case a clock is wrong.
+ * Creates a self-signed certificate for /metrics, used if none is configured. As with MetalLB, Prometheus is configured
+ * not to verify it. It is valid for ten years, longer than any process runs, and is backdated by an hour to tolerate
+ * clock skew.
  */
 export async function makeSelfSigned(clock: Clock): Promise<Certificate> {
   const { makeCertificate } = await import('../../lib/certificate.ts')
@@ -27,7 +31,10 @@ export async function makeSelfSigned(clock: Clock): Promise<Certificate> {
   return await makeCertificate({ commonName: hostname(), dnsNames: [hostname(), 'localhost'] }, validity)
 }
 
-/** Reads tls.crt and tls.key, and returns null if they are `known`. Throws Fault `badCertificate` if they cannot be used. */
+/**
+ * Reads tls.crt and tls.key from a directory. Returns null if they equal `previous`. Throws an OperationalError with
+ * code `badCertificate` if they cannot be used.
+ */
 function readCertificate(directory: string, known: Certificate | null): Certificate | null {
   try {
     const [cert = '', key = ''] = ['tls.crt', 'tls.key'].map((name) => readFileSync(join(directory, name), 'utf8'))
@@ -44,15 +51,15 @@ type Following = Readonly<{
   directory: string
   clock: Clock
   log: Log
-  /** Gets the first certificate, and each new one. */
+  /** Called with the first usable certificate and with each new one. */
   onChange(certificate: Certificate): void
-  /** Called once with what is wrong if there is no usable certificate at the start, and with null when there is one. */
+  /** Called with the error if there is no usable certificate at startup, and with null once there is one. */
   onState(missing: string | null): void
 }>
 
 /**
- * Follows the certificate in the directory, and reads it at once. Until the first usable one, nothing can be served. Later
- * an unusable one is logged, and the one before stays in use.
+ * Loads the certificate from a directory immediately and then polls it for changes. Nothing can be served until the
+ * first usable certificate is loaded. After that, an unusable certificate is logged and the previous one stays in use.
  */
 export function followCertificate({ directory, clock, log, onChange, onState }: Following): { close(): void } {
   let timer: Timer | undefined

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Documents about a running program, as JSON under /api/v1/. Reading them changes nothing. */
+/** The read-only admin API endpoints under /api/v1/ that describe one running daemon as JSON. */
 import { type HttpAnswer, plain } from './answer.ts'
 
 export const DOCUMENTS = ['state', 'plan', 'peers', 'members', 'history'] as const
 export type DocumentName = (typeof DOCUMENTS)[number]
 
 /**
- * Documents about the whole cluster, which only controllers have, and `fleet` about several clusters, which only fleet
- * controllers have. They may have to ask the API server first.
+ * The admin API endpoints that describe the whole cluster, which only controllers serve, and `fleet`, which describes
+ * several clusters and is served only by fleet controllers. Their handlers may have to query the API server.
  */
 export const CLUSTER_DOCUMENTS = ['status', 'explain', 'doctor', 'moves', 'fleet'] as const
 export type ClusterDocumentName = (typeof CLUSTER_DOCUMENTS)[number]
@@ -15,12 +15,12 @@ export type ClusterDocumentName = (typeof CLUSTER_DOCUMENTS)[number]
 type Content = Readonly<Record<string, unknown>>
 
 /**
- * One function per document, called on each request. A field may be a generator: it becomes a list that is sent item by
- * item, so that 10,000 Services are never in memory as text.
+ * The handlers of the admin API, one per endpoint, called on each request. A field of the result may be a generator. It
+ * is streamed as a JSON array item by item, so that 10,000 Services are never held in memory as text.
  */
 export type Documents = Readonly<Record<DocumentName, () => Content>> & Partial<ClusterDocuments>
 
-/** `asked` has the parameters of the URL. */
+/** The handlers of the cluster-wide admin API endpoints. `params` holds the URL query parameters. */
 export type ClusterDocuments = Readonly<Record<ClusterDocumentName, (asked: URLSearchParams) => Promise<Content>>>
 
 export const ALL_DOCUMENTS = [...DOCUMENTS, ...CLUSTER_DOCUMENTS] as const
@@ -28,20 +28,20 @@ export type AnyDocumentName = (typeof ALL_DOCUMENTS)[number]
 
 const ROOT = '/api/v1/'
 
-/** Which of these documents is at this path; null if none is. */
+/** Returns the admin API endpoint among `names` that a URL path refers to, or null if there is none. */
 export function documentAt<N extends AnyDocumentName>(path: string, names: readonly N[]): N | null {
   return names.find((name) => path === documentPath(name)) ?? null
 }
 
-/** The path of a document; `asked` become parameters of the URL. */
+/** Builds the URL path of an admin API endpoint, with `params` as its query string. */
 export function documentPath(name: AnyDocumentName, asked: Readonly<Record<string, string>> = {}): string {
   const query = new URLSearchParams(asked).toString()
   return `${ROOT}${name}${query && `?${query}`}`
 }
 
 /**
- * Answers with a document, or with status 404 if this daemon does not have it. The parameter `only` of the URL names the
- * wanted fields, by commas; generators of other fields do not run.
+ * Serves an admin API endpoint as JSON, or responds with status 404 if this daemon has no handler for it. The URL
+ * parameter `only` is a comma-separated list of the fields to return; generators of other fields do not run.
  */
 export async function documentAnswer(documents: Documents, name: AnyDocumentName, url: string): Promise<HttpAnswer> {
   const read = documents[name]
@@ -53,7 +53,10 @@ export async function documentAnswer(documents: Documents, name: AnyDocumentName
   return { status: 200, type: 'application/json', pieces: jsonPieces(Object.fromEntries(fields)) }
 }
 
-/** The text of one JSON object and a newline, in pieces. Each item of a generator is on a line of its own. */
+/**
+ * Serializes an object as JSON in chunks, followed by a newline. A generator field becomes an array with one item per
+ * line.
+ */
 export function* jsonPieces(fields: Readonly<Record<string, unknown>>): Generator<string> {
   let separator = '{'
   for (const [name, value] of Object.entries(fields)) {

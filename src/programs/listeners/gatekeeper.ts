@@ -1,35 +1,48 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides who may read. The API server reviews the bearer token (TokenReview) and whether its user may get the path
- * (SubjectAccessReview). Every cluster lets all its users get `/api/*`, for discovery, so the documents under /api/v1/
- * also need the right to get `/metrics`. Decisions are cached for a short time: a scraper costs two requests now and
- * then, and a revoked right soon ends here, too.
+ * Delegates authentication and authorization of HTTPS requests to the API server, with a TokenReview for the bearer
+ * token and a SubjectAccessReview for the path. Every cluster lets all its users get `/api/*` for discovery, so the
+ * admin API under /api/v1/ also requires permission to get `/metrics`. Decisions are cached briefly, so that a scraper
+ * causes only two occasional requests and a revoked permission soon takes effect.
  */
 import { createHash } from 'node:crypto'
 import type { KubeApi } from '../../kube/api.ts'
 import { reviewAccess, reviewToken } from '../../kube/review.ts'
 import type { Clock } from '../../lib/clock.ts'
 
-/** `unauthorized`: the token is unknown; `forbidden`: its user may not read; `busy`: too many reviews at once. */
+/**
+ * The result of authorizing a request. `unauthorized`: the token is missing or unknown. `forbidden`: its user lacks
+ * permission. `busy`: too many reviews are in flight.
+ */
 export type AccessDecision = 'allowed' | 'unauthorized' | 'forbidden' | 'busy'
 
-/** How long a decision is cached. Longer means fewer requests, but a revoked token works for that long. */
+/**
+ * Time in milliseconds for which an authorization decision is cached. A longer time means fewer API requests, but a
+ * revoked token keeps working for that long.
+ */
 const CACHE_MS = 10_000
-/** Cached decisions, each some 200 bytes. Beyond that the oldest refusal goes: anybody can cause those. */
+/**
+ * Maximum number of cached authorization decisions, about 200 bytes each. Above the limit the oldest denial is evicted
+ * first, because any client can cause denials.
+ */
 const MOST_CACHED = 256
-/** Concurrent reviews for one source: made-up tokens must neither flood the API server nor keep others out. */
+/**
+ * Maximum number of concurrent token reviews per source address. Forged tokens must neither flood the API server nor
+ * lock out other clients.
+ */
 const MOST_AT_ONCE = 4
 
 const METRICS = '/metrics'
 
 type Entry = { readonly decision: Promise<AccessDecision>; readonly untilMs: number; isAllowed: boolean }
 
+/** Authorizes bearer tokens with TokenReview and SubjectAccessReview, and caches the decisions. */
 export class Gatekeeper {
   readonly #api: KubeApi
   readonly #clock: Clock
-  /** By a digest of token and path, so that no token is stored. The oldest come first. */
+  /** Cached decisions, oldest first. The key is a digest of the token and path, so that no token is stored. */
   readonly #cache = new Map<string, Entry>()
-  /** Number of reviews under way, by source. */
+  /** The number of in-flight reviews, by source address. */
   readonly #reviewing = new Map<string, number>()
 
   constructor(api: KubeApi, clock: Clock) {
@@ -38,8 +51,8 @@ export class Gatekeeper {
   }
 
   /**
-   * Decides whether the sender of this Authorization header, at this source (`sourceOf`), may get this path. Throws
-   * KubeFault if the API server does not answer.
+   * Decides whether the client with this Authorization header may get `path`. `source` identifies the client's address
+   * (`getSourceKey`). Throws a KubeError if the API server does not respond.
    */
   async admit(authorization: string | undefined, path: string, source: string): Promise<AccessDecision> {
     const token = /^Bearer +(\S+)$/i.exec(authorization ?? '')?.[1]
@@ -58,7 +71,7 @@ export class Gatekeeper {
       entry.isAllowed = decision === 'allowed'
       return decision
     } catch (fault) {
-      if (this.#cache.get(key) === entry) this.#cache.delete(key) // no answer is no decision: ask again
+      if (this.#cache.get(key) === entry) this.#cache.delete(key) // Errors are not cached, so the next request retries.
       throw fault
     } finally {
       this.#ended(source)

@@ -1,11 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Answers the kubelet: /healthz (the event loop turns) and /readyz (each part of the daemon has what it needs). */
+/**
+ * Serves the kubelet's probes: /healthz (the event loop is running) and /readyz (all readiness conditions of the daemon
+ * are met).
+ */
 import { type HttpAnswer, plain, requestListener } from './answer.ts'
 import { type Listener, plainServer } from './listen.ts'
 import type { Readiness } from './readiness.ts'
 import { type Bind, bindOnce } from './retrying-binder.ts'
 
-/** Listens on `host`, or on all interfaces if it is undefined. Throws Fault `taken`. */
+/**
+ * Starts the server for /healthz and /readyz on `host`, or on all interfaces if `host` is undefined. Throws an
+ * OperationalError with code `taken` if the port is in use.
+ */
 export async function openHealth(
   readiness: Readiness,
   { port, host }: Readonly<{ port: number; host: string | undefined }>,

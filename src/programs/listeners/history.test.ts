@@ -37,7 +37,7 @@ function read(history: History): Document {
 }
 const messages = (history: History) => read(history).entries.map(({ msg }) => msg)
 
-test('decisions are kept whatever the log level is, details are not, and the log gets all of them', async () => {
+test('FlightRecorder records entries above debug level regardless of the log level and forwards them to the logger', async () => {
   const lines: string[] = []
   const history = open(join(scratch, 'levels'))
   const log = history.recording(createLog('warn', (line) => lines.push(line)))
@@ -49,7 +49,7 @@ test('decisions are kept whatever the log level is, details are not, and the log
   await history.close()
 })
 
-test('they outlive the process where the run directory can be written', async () => {
+test('FlightRecorder entries survive a restart if the run directory is writable', async () => {
   const path = join(scratch, 'run')
   const first = open(path)
   first.recording(createLog('none')).info('before')
@@ -62,7 +62,7 @@ test('they outlive the process where the run directory can be written', async ()
   assert.equal(statSync(path).mode & 0o777, 0o700)
 })
 
-test('after a line that a crash cut short, the next one is whole', async () => {
+test('FlightRecorder starts a new line after an entry that a crash truncated', async () => {
   const path = join(scratch, 'torn')
   const first = open(path)
   first.recording(createLog('none')).info('before')
@@ -74,7 +74,7 @@ test('after a line that a crash cut short, the next one is whole', async () => {
   assert.deepEqual(messages(open(path)), ['before', 'after'])
 })
 
-test('memory and disk are bounded', async () => {
+test('FlightRecorder bounds its memory and disk usage', async () => {
   const path = join(scratch, 'bounds')
   const history = open(path)
   const log = history.recording(createLog('none'))
@@ -92,7 +92,7 @@ test('memory and disk are bounded', async () => {
   assert.ok(Math.max(...bytes) < 2_000_000)
 })
 
-test('without a directory to write to they stay in memory, and the document says why', async () => {
+test('FlightRecorder keeps entries in memory and reports the reason if the run directory is not writable', async () => {
   const history = open('/proc/metallb')
   history.recording(createLog('none')).info('given')
   await history.close()
@@ -102,7 +102,7 @@ test('without a directory to write to they stay in memory, and the document says
   assert.equal(entries.length, 1)
 })
 
-test('a file that stops taking lines is said, and the memory goes on', async () => {
+test('FlightRecorder reports a failed file write and keeps recording in memory', async () => {
   const path = join(scratch, 'gone')
   const history = open(path)
   const log = history.recording(createLog('none'))
@@ -115,14 +115,17 @@ test('a file that stops taking lines is said, and the memory goes on', async () 
   assert.match(read(history).why ?? '', /cannot be written \(ENOENT/)
 })
 
-/** What another user may put at the file's path in a shared run directory; `target` is a file of root's. */
+/**
+ * Files that another user could plant at the recorder's path in a shared run directory. `target` stands for a file
+ * owned by root.
+ */
 const TRAPS: readonly (readonly [name: string, set: (path: string, target: string) => void, why: RegExp])[] = [
-  ['a link to another file', (path, target) => symlinkSync(target, path), /ELOOP/],
-  ['another name of another file', (path, target) => linkSync(target, path), /has another name elsewhere/],
-  ['a pipe', (path) => execFileSync('mkfifo', [path]), /is no file/],
+  ['a symbolic link', (path, target) => symlinkSync(target, path), /ELOOP/],
+  ['a hard link to another file', (path, target) => linkSync(target, path), /has another name elsewhere/],
+  ['a named pipe', (path) => execFileSync('mkfifo', [path]), /is no file/],
   ['a directory', (path) => mkdirSync(path), /is no file/],
   [
-    'a file that everybody may write',
+    'a file that any user can write',
     (path) => {
       writeFileSync(path, '')
       chmodSync(path, 0o666)
@@ -131,7 +134,7 @@ const TRAPS: readonly (readonly [name: string, set: (path: string, target: strin
   ],
 ]
 for (const [at, [name, set, why]] of TRAPS.entries()) {
-  test(`a trap in a directory that others may write to is not stepped into: ${name}`, async () => {
+  test(`FlightRecorder falls back to memory if its file path is ${name}`, async () => {
     const [directory, target] = [join(scratch, `trap-${at}`), join(scratch, `target-${at}`)]
     mkdirSync(directory)
     writeFileSync(target, 'precious')
@@ -146,8 +149,8 @@ for (const [at, [name, set, why]] of TRAPS.entries()) {
   })
 }
 
-test('a run directory of another user is not used', () => {
-  // As root, a directory of any other user will do. Otherwise it is /proc/1, which is root's and not writable for us.
+test('prepareRunDirectory rejects a directory that another user owns', () => {
+  // Root can give a directory to any other user. Other users get /proc/1, which root owns and they cannot write to.
   const path = join(scratch, 'theirs')
   mkdirSync(path)
   const isRoot = process.geteuid?.() === 0

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The flight recorder. It keeps the last decisions of the daemon in the words of its log, whatever the log level, so
- * that people can see later what happened. Its size is limited in memory and on disk. In a writable run directory it
- * survives the process, and the next process shows it, too.
+ * Implements the flight recorder, which keeps the daemon's recent log entries above debug level regardless of
+ * --log-level, so that operators can see later what happened. Its size is bounded in memory and on disk. With a
+ * writable run directory the entries survive a restart, and the next process serves them too.
  */
 
 import { closeSync, constants, fstatSync, openSync, readFileSync } from 'node:fs'
@@ -15,18 +15,27 @@ import { supervise } from '../../lib/supervise.ts'
 import { isRecord, parsedJson } from '../../lib/unchecked.ts'
 import { CAUTIOUS, distrustOf, type RunDirectory } from './run-directory.ts'
 
-/** Most decisions in memory: some 300 kB. */
+/** Number of log entries that are retained when the in-memory buffer is trimmed, about 300 kB. */
 const MOST_ENTRIES = 1000
-/** Longer lines, which a hostile message could cause, are dropped. */
+/**
+ * Maximum length of a recorded line in characters. Longer lines, which a malicious message could cause, are dropped.
+ */
 const LONGEST_LINE = 4096
-/** At this size a file becomes the old one and a new one begins, so the disk holds twice this much. */
+/** File size in bytes at which the file is rotated. One old file is kept, so the disk holds about twice this amount. */
 const FILE_BYTES = 524_288
-/** A file may exceed FILE_BYTES by the lines of one FLUSH_MS. A file that is larger than this is not ours. */
+/**
+ * Maximum size in bytes of a file that is read back. A file can exceed ROTATE_AT_BYTES by the lines of one flush
+ * interval; a file above this limit was not written by the recorder.
+ */
 const MOST_FILE_BYTES = 16 * FILE_BYTES
-/** A crash loses the decisions of this time. A shorter time would mean more writes. */
+/**
+ * Interval in milliseconds between writes to disk. A crash loses the entries of this interval, and a shorter one would
+ * mean more writes.
+ */
 const FLUSH_MS = 200
 const APPENDING = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | CAUTIOUS
 
+/** Keeps a bounded history of recent log entries in memory and, if possible, in the run directory. */
 export class History {
   readonly #clock: Clock
   readonly #path: string | null
@@ -44,7 +53,7 @@ export class History {
     if (this.#path !== null) this.#recall(this.#path)
   }
 
-  /** Returns a log that writes to `log` and records everything above debug. */
+  /** Returns a logger that writes to `log` and also records every entry above debug level. */
   recording(log: Log): Log {
     const keeping =
       (level: Exclude<Level, 'debug'>): Say =>
@@ -55,18 +64,18 @@ export class History {
     return { debug: log.debug, info: keeping('info'), warn: keeping('warn'), error: keeping('error') }
   }
 
-  /** The document: where the history is kept, and the decisions, the oldest first. */
+  /** Builds the response of /api/v1/history: where the entries are stored, and the entries themselves, oldest first. */
   document(): Readonly<Record<string, unknown>> {
     const kept = this.#why === null ? { keptIn: this.#path } : { keptIn: 'memory', why: this.#why }
     return { ...kept, entries: this.#entries() }
   }
 
-  /** The decisions that contain this text, the oldest first. */
+  /** Returns the recorded log entries that contain `text`, oldest first. */
   mentioning(text: string): readonly unknown[] {
     return this.#lines.filter((line) => line.includes(text)).map(parsedJson)
   }
 
-  /** Writes what is not on disk yet. Resolves when it is written or cannot be written. */
+  /** Flushes the buffered entries to disk. Resolves when they are written or the write has failed. */
   async close(): Promise<void> {
     this.#timer?.cancel()
     this.#timer = null
@@ -112,7 +121,7 @@ export class History {
     }
   }
 
-  /** Reads what the previous process left. */
+  /** Loads the entries that the previous process wrote. */
   #recall(path: string): void {
     try {
       const [old, latest] = [read(`${path}.old`), read(path)]
@@ -125,7 +134,9 @@ export class History {
   }
 }
 
-/** The content of one of our files, '' if it does not exist. Throws for a file that is not ours. */
+/**
+ * Reads a flight recorder file, or returns '' if it does not exist. Throws if the file is unsafe to use or too large.
+ */
 function read(path: string): string {
   const file = openIfThere(path)
   if (file === null) return ''
@@ -159,7 +170,7 @@ async function append(path: string, text: string): Promise<void> {
   }
 }
 
-/** False for a line that a crash cut short. */
+/** Returns whether a line is a complete JSON entry. A crash can leave a truncated line. */
 function isEntry(line: string): boolean {
   return isRecord(parsedJson(line))
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** HTTP servers with limits for time and connections, each opened and closed in one step. */
+/** Creates, starts and closes HTTP servers with timeouts and connection limits. */
 import { createServer, type RequestListener, type Server } from 'node:http'
 import { createServer as createSecureServer, type Server as SecureServer, type ServerOptions } from 'node:https'
 import type { ListenOptions } from 'node:net'
@@ -9,9 +9,12 @@ import { holdBackRushes } from '../../os/rush.ts'
 
 export type ListenFault = Readonly<{ code: 'badCertificate' | 'badFlag' | 'taken' | 'system' }>
 
-/** A reader of metrics needs one connection. More connections must not cost us memory or keep a kubelet out. */
+/**
+ * Maximum number of connections per HTTP server. A metrics scraper needs only one, and excess connections must not
+ * consume memory or lock out the kubelet.
+ */
 const MOST_CONNECTIONS = 64
-/** For the head of a request; its body is ignored. */
+/** Timeout in milliseconds for receiving the request headers. Request bodies are ignored. */
 const HEAD_TIMEOUT_MS = 5000
 const IDLE_TIMEOUT_MS = 60_000
 
@@ -22,11 +25,15 @@ const BOUNDS = {
   keepAliveTimeout: IDLE_TIMEOUT_MS,
 }
 
+/** Creates a plain HTTP server with timeouts, a connection limit and an accept rate limit. */
 export function plainServer(listener: RequestListener): Server {
   return bounded(createServer(BOUNDS, listener))
 }
 
-/** `options` has the certificate, the key and the TLS settings. */
+/**
+ * Creates an HTTPS server with timeouts, a connection limit and an accept rate limit. `options` holds the certificate,
+ * the key and the TLS settings.
+ */
 export function secureServer(options: ServerOptions, listener: RequestListener): SecureServer {
   const server = createSecureServer({ ...BOUNDS, ...options, handshakeTimeout: HEAD_TIMEOUT_MS }, listener)
   return bounded(server)
@@ -38,10 +45,16 @@ function bounded<S extends Server | SecureServer>(server: S): S {
   return server
 }
 
-/** An open server. `port` is the one that the kernel chose for port 0; 0 for a local socket. */
+/**
+ * A server that is listening. `port` is the bound port, which the kernel chooses if 0 was requested. It is 0 for a Unix
+ * socket.
+ */
 export type Listener = Readonly<{ port: number; close(): Promise<void> }>
 
-/** Starts listening. `name` is for the message of the Fault, which is `taken` if another process listens there. */
+/**
+ * Starts a server and resolves once it is listening. Throws an OperationalError with code `taken` if the address is in
+ * use, and `system` otherwise. `name` identifies the server in the error message.
+ */
 export async function listen(server: Server | SecureServer, where: ListenOptions, name: string): Promise<Listener> {
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   server.once('listening', resolve).once('error', reject).listen(where)

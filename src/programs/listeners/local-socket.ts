@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The socket on which users of this machine read the daemon without a token. It is a file in the run directory or, if
- * nothing can be written there, a name in the abstract namespace (unix(7)), which has no file modes. In both cases the
- * kernel names the user who connects, and only root and our own user are admitted.
+ * Serves the admin API on a Unix socket, which local users can access without a token. The socket is a file in the run
+ * directory or, if that is not writable, a name in the abstract namespace (unix(7)), which has no file permissions. In
+ * both cases the kernel reports the user who connects, and only root and the daemon's user are allowed.
  */
 import { unlink } from 'node:fs/promises'
 import type { Server } from 'node:http'
@@ -20,16 +20,22 @@ export type LocalSocket = Readonly<{ path: string; close(): Promise<void> }>
 type Place = Readonly<{
   program: string
   directory: RunDirectory
-  /** The orders that admitted users may give; null while the daemon can carry out none. */
+  /** Returns the admin commands that allowed users may run, or null while the daemon cannot execute any. */
   orders?: () => Orders | null
 }>
 
-/** Addresses of a daemon's socket on this machine, to be tried in this order. */
+/**
+ * Returns the possible addresses of a daemon's Unix socket in the order to try them: the file in the run directory,
+ * then the abstract name.
+ */
 export function localPaths(program: string, runDirectory: string): readonly string[] {
   return [join(runDirectory, `${program}.sock`), `\0metallb-${program}`]
 }
 
-/** Opens the socket. Returns null and logs a warning if neither place can be used. */
+/**
+ * Starts the admin API on the daemon's Unix socket. Returns null and logs a warning if neither the socket file nor the
+ * abstract name can be bound.
+ */
 export async function openLocalSocket(
   { program, directory, orders = () => null }: Place,
   respond: Respond,
@@ -52,7 +58,10 @@ export async function openLocalSocket(
   return null
 }
 
-/** Whether a process of `user` may read a process of `own`. Null: the kernel does not name the user. */
+/**
+ * Returns whether the uid of a Unix socket peer is root or equals `selfUser`. `user` is null if the kernel did not
+ * report it, which is not trusted.
+ */
 export function isAdmitted(user: number | null, own: number): boolean {
   return user !== null && (user === 0 || user === own)
 }
@@ -67,9 +76,9 @@ function admit(socket: Socket, log: Log): void {
 async function listenAt(server: Server, path: string): Promise<Listener> {
   const isFile = !path.startsWith('\0')
   const name = `local socket ${isFile ? path : `@${path.slice(1)}`}`
-  // unlink may fail: another process was faster, or the directory forbids it. listen then reports the reason.
+  // unlink can fail if another process was faster or the directory forbids it. In that case listen reports the reason.
   if (isFile && (await isLeftOver(path))) await unlink(path).catch(() => {})
-  const mask = process.umask(0o177) // bind(2) creates the file with the remaining modes
+  const mask = process.umask(0o177) // bind(2) applies the umask, so the file gets mode 0600.
   try {
     const listening = listen(server, { path }, name)
     process.umask(mask)
@@ -79,7 +88,7 @@ async function listenAt(server: Server, path: string): Promise<Listener> {
   }
 }
 
-/** Whether nobody listens at this file any more, because its process was killed. */
+/** Returns whether a socket file has no listener, which happens when its process was killed. */
 async function isLeftOver(path: string): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>()
   const socket = connect(path)

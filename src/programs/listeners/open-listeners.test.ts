@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** All listeners on loopback, with real TLS and sockets and a scripted API server (test/cluster has a real one). */
+/**
+ * Tests the servers of a daemon on loopback, with real TLS and sockets and a scripted API server. test/cluster uses a
+ * real API server.
+ */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -36,7 +39,7 @@ const FLAGS = {
   'health-probe-port': 0,
 }
 
-/** Knows the token `reader`, whose user may get /metrics and /api/v1/state. */
+/** A fake API server that knows the token `reader`, whose user may get /metrics and /api/v1/state. */
 const API: KubeApi = {
   request: async ({ path, body }) => {
     const text = JSON.stringify(body)
@@ -45,7 +48,7 @@ const API: KubeApi = {
     }
     return { status: { allowed: /"path":"\/(metrics|api\/v1\/state)"/.test(text) } }
   },
-  stream: () => assert.fail('a review is one request'),
+  stream: () => assert.fail('a review must not open a watch'),
   close: () => {},
 }
 
@@ -110,7 +113,9 @@ async function get(path: string, { secure = false, port, token, ...rest }: Askin
   return await promise
 }
 
-/** A port that was free a moment ago. The flags cannot ask for any free port, since 0 turns the listener off. */
+/**
+ * Returns a port that was free a moment ago. The flags cannot request an ephemeral port, because 0 disables the server.
+ */
 async function freePort(): Promise<number> {
   const { promise, resolve } = Promise.withResolvers<number>()
   const server = createServer().listen(0, () => {
@@ -121,7 +126,7 @@ async function freePort(): Promise<number> {
   return await promise
 }
 
-test('health: alive at once, ready when every condition is met, and it says what is missing', async () => {
+test('the health server is live immediately, ready once all conditions are met, and lists the unmet conditions', async () => {
   const port = await freePort()
   const { close, readiness } = await open({ flags: { 'health-probe-port': port } })
   readiness.waitFor('objects', 'is waiting for the API server')
@@ -142,7 +147,7 @@ test('health: alive at once, ready when every condition is met, and it says what
 })
 
 for (const secure of [false, true]) {
-  test(`${secure ? 'HTTPS' : 'HTTP'}: whoever holds a hundred connections keeps nobody else out`, async (t) => {
+  test(`the ${secure ? 'HTTPS' : 'HTTP'} metrics server stays reachable while a client holds 100 idle connections`, async (t) => {
     const port = await freePort()
     const listeners = await open({ flags: { port, 'metrics-secure': secure } })
     const held = Array.from({ length: 100 }, () => createConnection(port, '127.0.0.1').on('error', () => {}))
@@ -152,11 +157,11 @@ for (const secure of [false, true]) {
     })
     await Promise.all(held.map((socket) => once(socket, 'connect')))
     assert.equal((await get('/metrics', { port, secure, token: 'reader' })).status, 200)
-    await until('the oldest are closed', () => held.filter(({ closed }) => closed).length > 100 - 64)
+    await until('the oldest connections are closed', () => held.filter(({ closed }) => closed).length > 100 - 64)
   })
 }
 
-test('metrics by plain HTTP, without the documents', async () => {
+test('the plain HTTP port serves metrics but not the admin API', async () => {
   const port = await freePort()
   const { close } = await open({ flags: { port } })
   const { status, body, type } = await get('/metrics', { port })
@@ -167,9 +172,9 @@ test('metrics by plain HTTP, without the documents', async () => {
   await close()
 })
 
-test('--secure-port serves HTTPS beside the plain port, or in its place if it is the same', async () => {
+test('--secure-port serves HTTPS in addition to the plain port, or instead of it if both ports are equal', async () => {
   const port = await freePort()
-  const first = await open({ flags: { port } }) // holds the port, so that the next free one is another
+  const first = await open({ flags: { port } }) // Occupies the port, so that the next free port is a different one.
   const second = await freePort()
   await first.close()
   for (const plain of [port, second]) {
@@ -182,15 +187,15 @@ test('--secure-port serves HTTPS beside the plain port, or in its place if it is
 })
 
 const GUARDED: [string, string, string | undefined, number][] = [
-  ['metrics for a token that may', '/metrics', 'reader', 200],
-  ['metrics for an unknown token', '/metrics', 'nobody', 401],
-  ['metrics without a token', '/metrics', undefined, 401],
-  ['a document for a token that may', '/api/v1/state', 'reader', 200],
-  ['a document without the right to it', '/api/v1/plan', 'reader', 403],
-  ['another spelling of a path does not get around the right', '/api/v1/../v1/plan', 'reader', 403],
-  ['a path that does not exist, without the right', '/secret', 'reader', 403],
+  ['serves /metrics for an authorized token', '/metrics', 'reader', 200],
+  ['returns 401 for /metrics with an unknown token', '/metrics', 'nobody', 401],
+  ['returns 401 for /metrics without a token', '/metrics', undefined, 401],
+  ['serves an admin endpoint for an authorized token', '/api/v1/state', 'reader', 200],
+  ['returns 403 for an admin endpoint without permission', '/api/v1/plan', 'reader', 403],
+  ['returns 403 for a path that uses .. to bypass authorization', '/api/v1/../v1/plan', 'reader', 403],
+  ['returns 403 for an unknown path without permission', '/secret', 'reader', 403],
 ]
-test('metrics and documents by HTTPS, for those who may', async (t) => {
+test('the HTTPS port serves metrics and the admin API to authorized clients only', async (t) => {
   const port = await freePort()
   const { close } = await open({ flags: { port, 'metrics-secure': true } })
   for (const [name, path, token, status] of GUARDED) {
@@ -199,7 +204,7 @@ test('metrics and documents by HTTPS, for those who may', async (t) => {
       assert.equal(got.status, status, got.body)
     })
   }
-  await t.test('a document is JSON, its lists line by line', async () => {
+  await t.test('serves an admin endpoint as JSON with one list item per line', async () => {
     const { body, type } = await get('/api/v1/state', { secure: true, port, token: 'reader' })
     assert.equal(type, 'application/json')
     assert.equal(
@@ -207,13 +212,13 @@ test('metrics and documents by HTTPS, for those who may', async (t) => {
       '{\n"leader": "me",\n"services": [\n{"service":"default/web"},\n{"service":"default/api"}\n]\n}\n',
     )
   })
-  await t.test('plain HTTP is no way in', async () => {
+  await t.test('rejects plain HTTP on the HTTPS port', async () => {
     await assert.rejects(get('/metrics', { port, token: 'reader' }))
   })
   await close()
 })
 
-test('an API server that does not answer lets nobody in, and the log says so', async () => {
+test('the HTTPS port returns 503 and logs a warning if the API server is unavailable', async () => {
   const port = await freePort()
   const api: KubeApi = { ...API, request: async () => Promise.reject(new Fault({ code: 'unavailable' }, 'it is away')) }
   const { close, lines } = await open({ api: () => api, flags: { port, 'metrics-secure': true } })
@@ -223,7 +228,7 @@ test('an API server that does not answer lets nobody in, and the log says so', a
   await close()
 })
 
-test('a daemon that is still starting says so, and lets nobody in', async () => {
+test('a daemon that is still starting returns 503 over HTTPS and for the local admin API', async () => {
   const port = await freePort()
   const known: { api: KubeApi | null } = { api: null }
   const given = { api: () => known.api, documents: () => null, flags: { port, 'metrics-secure': true } }
@@ -250,15 +255,15 @@ async function handshake(port: number, options: object): Promise<Handshake> {
   return await promise
 }
 
-test('TLS as the flags say', async (t) => {
-  await t.test('1.3 alone by default', async () => {
+test('the HTTPS server applies the TLS flags', async (t) => {
+  await t.test('accepts only TLS 1.3 by default', async () => {
     const port = await freePort()
     const { close } = await open({ flags: { port, 'metrics-secure': true } })
     assert.equal((await handshake(port, {})).protocol, 'TLSv1.3')
     await assert.rejects(handshake(port, { maxVersion: 'TLSv1.2' }))
     await close()
   })
-  await t.test('1.2 with the suites given, 1.3 with its own', async () => {
+  await t.test('uses the configured cipher suites for TLS 1.2 and the default suites for TLS 1.3', async () => {
     const port = await freePort()
     const suites = 'TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384, TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256'
     const flags = { 'tls-min-version': 'VersionTLS12', 'tls-cipher-suites': suites, 'tls-curve-preferences': '24' }
@@ -272,7 +277,10 @@ test('TLS as the flags say', async (t) => {
   })
 })
 
-/** Writes a mounted Secret: files behind links, of which one is swapped. */
+/**
+ * Writes a new certificate the way the kubelet updates a mounted Secret: the files are symlinks, and the ..data link is
+ * swapped.
+ */
 async function mount(directory: string, version: string): Promise<void> {
   const { cert, key } = await makeSelfSigned(systemClock)
   mkdirSync(join(directory, version), { recursive: true })
@@ -292,31 +300,31 @@ function swap(directory: string, version: string): void {
 async function until(what: string, happened: () => boolean): Promise<void> {
   const endMs = performance.now() + 10_000
   while (!happened()) {
-    assert.ok(performance.now() < endMs, `not within 10 s: ${what}`)
+    assert.ok(performance.now() < endMs, `timed out after 10 s waiting until ${what}`)
     await new Promise((resolve) => setTimeout(resolve, 20))
   }
 }
 
-test('a certificate that changes is used at once, and a broken one is not', async () => {
+test('the HTTPS server reloads a changed certificate and keeps it if the next one is invalid', async () => {
   const directory = join(scratch, 'secret')
   await mount(directory, 'v1')
   const port = await freePort()
   const { close, lines } = await open({ flags: { port, 'metrics-secure': true, 'metrics-cert-dir': directory } })
   const first = await handshake(port, {})
   await mount(directory, 'v2')
-  await until('the new certificate', () => lines.some((line) => line.includes('certificate changed')))
+  await until('the new certificate is loaded', () => lines.some((line) => line.includes('certificate changed')))
   const second = await handshake(port, {})
   assert.notEqual(second.subject, first.subject)
   mkdirSync(join(directory, 'v3'))
   writeFileSync(join(directory, 'v3/tls.crt'), 'no certificate')
   writeFileSync(join(directory, 'v3/tls.key'), 'no key')
   swap(directory, 'v3')
-  await until('the complaint', () => lines.some((line) => line.includes('the one before stays in use')))
+  await until('the warning is logged', () => lines.some((line) => line.includes('the one before stays in use')))
   assert.equal((await handshake(port, {})).subject, second.subject)
   await close()
 })
 
-test('HTTPS with an unusable certificate: it is not ready, and serves when the files are repaired', async () => {
+test('the HTTPS server is not ready with an unusable certificate and serves once the files are fixed', async () => {
   const directory = join(scratch, 'damaged')
   mkdirSync(directory)
   writeFileSync(join(directory, 'tls.crt'), 'no certificate')
@@ -329,12 +337,12 @@ test('HTTPS with an unusable certificate: it is not ready, and serves when the f
   const { cert, key } = await makeSelfSigned(systemClock)
   writeFileSync(join(directory, 'tls.key'), key)
   writeFileSync(join(directory, 'tls.crt'), cert)
-  await until('it is ready', () => readiness.ready)
+  await until('the daemon is ready', () => readiness.ready)
   assert.notEqual((await handshake(port, {})).subject, '')
   await close()
 })
 
-test('the local socket: a file for its owner alone, which a crash may leave behind', async () => {
+test('the local socket file has mode 0600 and replaces a stale file left by a crash', async () => {
   const directory = openRunDirectory(join(scratch, 'socket'))
   const first = await open({ directory })
   const path = join(scratch, 'socket/controller.sock')
@@ -344,22 +352,22 @@ test('the local socket: a file for its owner alone, which a crash may leave behi
   assert.equal((await get('/metrics', { socketPath: path })).status, 200)
   assert.match((await get('/api/v2', { socketPath: path })).body, /there are \/metrics, \/api\/v1\/state, /)
   const second = await open({ directory, program: 'speaker' })
-  assert.equal(second.socketPath, join(scratch, 'socket/speaker.sock'), 'each daemon has its own')
+  assert.equal(second.socketPath, join(scratch, 'socket/speaker.sock'), 'each daemon has a separate socket')
   await Promise.all([first.close(), second.close()])
-  // A killed process leaves its file.
+  // A killed process leaves its socket file behind.
   const dead = createServer().listen(path)
   await new Promise((resolve) => dead.once('listening', resolve))
   renameSync(path, `${path}.kept`)
   await new Promise((resolve) => dead.close(resolve))
   renameSync(`${path}.kept`, path)
-  // If several start at once, one gets the place, and none fails.
+  // If several daemons start concurrently, one binds the socket file and none fails.
   const several = await Promise.all([1, 2, 3].map(async () => await open({ directory })))
   assert.ok(several.some(({ socketPath }) => socketPath === path))
   assert.equal((await get('/metrics', { socketPath: path })).status, 200)
   await Promise.all(several.map(async (each) => await each.close()))
 })
 
-test('where nothing can be written, a name in the abstract namespace; where that is taken, none', async () => {
+test('the local socket falls back to an abstract name if the run directory is not writable, and is disabled if that name is in use', async () => {
   const directory = openRunDirectory('/proc/metallb')
   const first = await open({ directory })
   assert.equal(first.socketPath, '\0metallb-controller')
@@ -372,14 +380,14 @@ test('where nothing can be written, a name in the abstract namespace; where that
 
 const VISITORS: [string, number | null, number, boolean][] = [
   ['root', 0, 65_534, true],
-  ['our own user', 65_534, 65_534, true],
-  ['root, where we are root', 0, 0, true],
+  ['the daemon’s user', 65_534, 65_534, true],
+  ['root when the daemon runs as root', 0, 0, true],
   ['another user', 1000, 65_534, false],
-  ['another user, where we are root', 65_534, 0, false],
-  ['nobody knows who', null, 0, false],
+  ['another user when the daemon runs as root', 65_534, 0, false],
+  ['an unknown user', null, 0, false],
 ]
 for (const [name, user, own, admitted] of VISITORS) {
-  test(`the local socket admits ${name}: ${admitted}`, () => assert.equal(isAdmitted(user, own), admitted))
+  test(`isTrustedUser returns ${admitted} for ${name}`, () => assert.equal(isAdmitted(user, own), admitted))
 }
 
 const OPTIONAL_PORTS = [
@@ -388,7 +396,7 @@ const OPTIONAL_PORTS = [
   { flag: 'secure-port', path: '/metrics', secure: true },
 ]
 for (const { flag, path, secure } of OPTIONAL_PORTS) {
-  test(`openListeners: a speaker reports that --${flag} is in use, and binds it once it is free`, async (t) => {
+  test(`startDaemonServers reports that a speaker’s --${flag} is in use and binds it once it is free`, async (t) => {
     const port = await freePort()
     const other = createServer().listen(port)
     t.after(() => other.close())
@@ -406,11 +414,23 @@ for (const { flag, path, secure } of OPTIONAL_PORTS) {
 }
 
 const FAULTS: [string, (taken: number) => Partial<ListenerOptions['flags']>, RegExp][] = [
-  ['a health port in use', (taken) => ({ 'health-probe-port': taken }), /^port \d+ for health probes: another process/],
-  ['a metrics port in use', (taken) => ({ port: taken }), /^port \d+ for metrics: another process listens there$/],
-  ['TLS flags that are wrong', (taken) => ({ port: taken, 'tls-curve-preferences': '1' }), /^--tls-curve-preferences /],
+  [
+    'fails if the health port is in use',
+    (taken) => ({ 'health-probe-port': taken }),
+    /^port \d+ for health probes: another process/,
+  ],
+  [
+    'fails if the metrics port is in use',
+    (taken) => ({ port: taken }),
+    /^port \d+ for metrics: another process listens there$/,
+  ],
+  [
+    'fails if a TLS flag is invalid',
+    (taken) => ({ port: taken, 'tls-curve-preferences': '1' }),
+    /^--tls-curve-preferences /,
+  ],
 ]
-test('what keeps a daemon from starting', async (t) => {
+test('startDaemonServers reports startup errors', async (t) => {
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(0, resolve))
   const address = server.address()
@@ -423,7 +443,7 @@ test('what keeps a daemon from starting', async (t) => {
       )
     })
   }
-  await t.test('HTTPS without an API server to ask', async () => {
+  await t.test('fails if HTTPS is enabled without an API server for token reviews', async () => {
     await assert.rejects(open({ api: null, flags: { port: 9120 } }), /--metrics-secure=false/)
   })
   await new Promise((resolve) => server.close(resolve))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Opens all listeners of a daemon: health probes, metrics, and the local socket. */
+/** Starts the HTTP servers of a daemon: health probes, metrics, and the admin API on the local socket. */
 import type { KubeApi } from '../../kube/api.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
@@ -37,34 +37,41 @@ export type ListenerOptions = Readable &
     flags: ListenerFlags
     readiness: Readiness
     directory: RunDirectory
-    /** The orders that the local socket accepts; null while the daemon can carry out none. */
+    /** Returns the admin commands that the local socket accepts, or null while the daemon cannot execute any. */
     orders?: () => Orders | null
-    /** Returns the API server that reviews tokens, null while it is unknown. Null without a cluster: no HTTPS. */
+    /**
+     * Returns the API client for token reviews, or null until it has been created. The field itself is null outside a
+     * cluster, where HTTPS is unavailable.
+     */
     api: (() => KubeApi | null) | null
     clock: Clock
     log: Log
   }>
 
 export type Listeners = Readonly<{
-  /** The ports in use; null for a listener that is off. */
+  /** The bound ports; null for a server that is disabled. */
   healthPort: number | null
   metricsPort: number | null
-  /** A path, or a name that starts with NUL. */
+  /** The path of the local socket, or an abstract name that starts with NUL. */
   socketPath: string | null
-  /** Returns one message for each port of a speaker that another program uses. */
+  /** Returns one message for each port of a speaker that another process is using. */
   portConflicts: () => readonly string[]
   close(): Promise<void>
 }>
 
-/** MetalLB 0.16 serves HTTPS on this port. On other ports, guides expect plain HTTP. */
+/** The port on which MetalLB 0.16 serves metrics over HTTPS. On other ports, existing guides expect plain HTTP. */
 const SECURE_PORT = 9120
-/** Default ports in a cluster. With --manifests nothing opens by default, since several daemons may share a machine. */
+/**
+ * The default ports in a cluster. With --manifests no port is opened by default, because several daemons may share a
+ * machine.
+ */
 const METRICS_PORT = 7472
 const HEALTH_PORT = 17_472
 
 /**
- * Opens the listeners that the flags ask for. Throws Fault `badFlag`, or `taken` if a port is in use, after it has
- * closed what was already open. A speaker starts without a port that is in use, and binds it later.
+ * Starts the health, metrics and local admin servers that the flags enable. On failure, closes the servers already
+ * started and throws an OperationalError with code `badFlag`, or `taken` if a port is in use. A speaker instead starts
+ * without a port that is in use and binds it later.
  */
 export async function openListeners(options: ListenerOptions): Promise<Listeners> {
   const { program, flags, readiness, clock, log } = options
@@ -79,7 +86,7 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
     await Promise.all(opened.map((listener) => listener.close()))
   }
   try {
-    // A speaker has the host's network. The kubelet probes it over loopback, and nobody else should.
+    // A speaker uses the host network. The kubelet probes it over loopback, and no other host should reach that port.
     const host = program === 'speaker' ? '127.0.0.1' : undefined
     const healthPort = flags['health-probe-port'] ?? (options.api ? HEALTH_PORT : 0)
     const health = keep(healthPort === 0 ? null : await openHealth(readiness, { port: healthPort, host }, bind))
@@ -107,7 +114,10 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
   }
 }
 
-/** The settings in the TLS flags, for these and other servers of a daemon. Throws Fault `badFlag`. */
+/**
+ * Returns the TLS settings that the --tls-* flags specify for all servers of a daemon. Throws an OperationalError with
+ * code `badFlag` if they are invalid.
+ */
 export function tlsSettingsOf(flags: ListenerFlags): TlsSettings {
   const reading = readTlsFlags({
     minVersion: flags['tls-min-version'],
@@ -120,7 +130,7 @@ export function tlsSettingsOf(flags: ListenerFlags): TlsSettings {
 
 async function openMetrics(options: ListenerOptions, port: number, bind: Bind): Promise<Listener> {
   const { flags } = options
-  const settings = tlsSettingsOf(flags) // a wrong flag is reported even if it is not used
+  const settings = tlsSettingsOf(flags) // Invalid TLS flags are reported even if HTTPS is not used.
   if (flags['metrics-secure'] ?? port === SECURE_PORT)
     return await openSecure(options, { port, flag: 'port', settings }, bind)
   const server = plainServer(requestListener('the metrics listener', openly(options)))

@@ -14,7 +14,7 @@ import { locally } from './reading.ts'
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-orders-'))
 after(() => rmSync(scratch, { recursive: true }))
 
-/** Knows fe80::1%eth0 as two peers, and records its calls. */
+/** Creates fake admin commands that match fe80::1%eth0 to two peers and record their calls. */
 function recording(): Orders & Readonly<{ told: [string, boolean][] }> {
   const told: [string, boolean][] = []
   const debugBgp = (neighbour: string, on: boolean) => {
@@ -28,26 +28,26 @@ const PATH = '/api/v1/debug/bgp/neighbor/'
 const CASES: readonly (readonly [string, string, string, number | null, readonly [string, boolean][]])[] = [
   ['on', 'POST', `${PATH}fe80%3A%3A1%25eth0`, 200, [['fe80::1%eth0', true]]],
   ['off', 'DELETE', `${PATH}fe80::1%25eth0`, 200, [['fe80::1%eth0', false]]],
-  ['a peer that there is not', 'POST', `${PATH}10.0.0.9`, 404, [['10.0.0.9', true]]],
-  ['no peer', 'POST', PATH, 404, []],
-  ['text that is none', 'POST', `${PATH}%ff`, 404, []],
-  ['another method', 'PUT', `${PATH}10.0.0.9`, null, []],
-  ['another name of a method that objects have', 'constructor', `${PATH}10.0.0.9`, null, []],
-  ['another path', 'POST', '/api/v1/peers', null, []],
+  ['an unknown peer returns 404', 'POST', `${PATH}10.0.0.9`, 404, [['10.0.0.9', true]]],
+  ['an empty peer name returns 404', 'POST', PATH, 404, []],
+  ['malformed percent-encoding returns 404', 'POST', `${PATH}%ff`, 404, []],
+  ['PUT is not handled', 'PUT', `${PATH}10.0.0.9`, null, []],
+  ['a method named after an Object.prototype property is not handled', 'constructor', `${PATH}10.0.0.9`, null, []],
+  ['another path is not handled', 'POST', '/api/v1/peers', null, []],
 ]
 for (const [name, method, path, status, told] of CASES) {
-  test(`an order: ${name}`, async () => {
+  test(`handleAdminCommand for BGP debug logging: ${name}`, async () => {
     const orders = recording()
     assert.equal((await obey(orders, method, path))?.status ?? null, status)
     assert.deepEqual(orders.told, told)
   })
 }
 
-test('nobody obeys before the program has what it needs', () => {
+test('handleAdminCommand returns null while the daemon is still starting', () => {
   assert.equal(obey(null, 'POST', `${PATH}10.0.0.1`), null)
 })
 
-test('over the local socket, and back to the asker in words', async () => {
+test('sendLocalCommand runs an admin command over the local socket and returns the response text', async () => {
   const orders = recording()
   const place = { program: `test-${process.pid}`, directory: { usable: true, path: scratch } as const }
   const readable = { metrics: new Metrics(), documents: () => null }

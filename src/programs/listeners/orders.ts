@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Orders for a running program, which only its local socket accepts. One changes what is logged: POST starts it, DELETE
- * ends it. The other one has a speaker ask its link for an address.
+ * The admin commands of a running daemon, which only its local socket accepts. One controls BGP debug logging: POST
+ * enables it and DELETE disables it. The other makes a speaker probe its link for an IP address.
  */
 import { type Ip, parseIp } from '../../lib/ip.ts'
 import { type HttpAnswer, plain } from './answer.ts'
 
 export type Orders = Readonly<{
   /**
-   * Starts or stops logging the messages of the BGP peers with this address, interface or name. Returns the names of
-   * these peers; empty if there is no such peer.
+   * Enables or disables logging of the messages of the BGP peers with this address, interface or name. Returns the
+   * names of the matching peers, which may be none.
    */
   debugBgp(neighbour: string, on: boolean): readonly string[]
-  /** Asks the link who has the address. Resolves with the content of the answer; null if it takes too long. */
+  /**
+   * Sends an ARP or NDP probe to find the hosts that use the address. Resolves with the response body, or with null on
+   * timeout.
+   */
   whoHas?(ip: Ip): Promise<object | null>
 }>
 
@@ -23,17 +26,20 @@ const ON: ReadonlyMap<string, boolean> = new Map([
   ['DELETE', false],
 ])
 
-/** The request for `debugBgp`. */
+/** Builds the admin API request that enables or disables debug logging for a BGP neighbor. */
 export function debugBgpRequest(neighbour: string, on: boolean): Readonly<{ method: string; path: string }> {
   return { method: on ? 'POST' : 'DELETE', path: DEBUG_BGP + encodeURIComponent(neighbour) }
 }
 
-/** The request for `whoHas`. */
+/** Builds the admin API request that makes a speaker probe for an IP address. */
 export function whoHasRequest(ip: string): Readonly<{ method: string; path: string }> {
   return { method: 'POST', path: WHO_HAS + ip }
 }
 
-/** Carries out the order in a request that is not a GET; null if the request is no order. */
+/**
+ * Executes the admin command that a POST or DELETE request specifies. Returns null if the request is not a supported
+ * command.
+ */
 export function obey(orders: Orders | null, method: string, path: string): HttpAnswer | Promise<HttpAnswer> | null {
   const ip = method === 'POST' && path.startsWith(WHO_HAS) ? parseIp(path.slice(WHO_HAS.length)) : undefined
   if (ip && orders?.whoHas) return orders.whoHas(ip).then(heardAnswer)
@@ -48,7 +54,7 @@ export function obey(orders: Orders | null, method: string, path: string): HttpA
   )
 }
 
-/** '' if the text cannot be decoded. */
+/** Decodes a percent-encoded path segment. Returns '' if it is malformed. */
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text)

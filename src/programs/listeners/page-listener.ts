@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Serves the page and its documents on 127.0.0.1. People reach it by `kubectl port-forward`, so the right to do that is
- * the login, and no other Pod or host can connect. Everybody who looks gets what was computed once in a second.
+ * Serves the web UI and its admin API endpoints on 127.0.0.1. Users reach it with `kubectl port-forward`, so the RBAC
+ * permission for that serves as the login, and no other Pod or host can connect. Responses are computed at most once
+ * per second and shared by all clients.
  */
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Clock } from '../../lib/clock.ts'
@@ -12,13 +13,13 @@ import { CLUSTER_DOCUMENTS, type ClusterDocumentName, type Documents, documentAn
 import { type Listener, listen, plainServer } from './listen.ts'
 import { NO_PAGE, readPage } from './page-file.ts'
 
-/** The port in a cluster, without --page-port. */
+/** The port of the web UI in a cluster if --page-port is not set. */
 export const PAGE_PORT = 7480
-/** Answers are made again after this time. */
+/** Time in milliseconds for which a response is cached. */
 const FRESH_MS = 1000
-/** How often the page may ask for what the API server must search its events for. */
+/** Time in milliseconds for which a response is cached if it requires the API server to search Events. */
 const EVENTS_FRESH_MS = 10_000
-/** The page has its own policy inside; a frame around it can only be forbidden here. */
+/** The HTML contains its own Content Security Policy, but framing can be forbidden only in a response header. */
 const HEADERS = {
   'Cache-Control': 'no-store',
   'Content-Security-Policy': "frame-ancestors 'none'",
@@ -28,13 +29,16 @@ const HEADERS = {
 
 export type PageOptions = Readonly<{
   port: number
-  /** Null while the controller starts. */
+  /** Returns the admin API handlers, or null while the controller is starting. */
   documents(): Documents | null
   clock: Clock
   log: Log
 }>
 
-/** Returns null and logs a warning if the port is in use: addresses are worth more than the page. */
+/**
+ * Starts the web UI server on 127.0.0.1. Returns null and logs a warning if the port is in use, because address
+ * allocation must not fail for the sake of the UI.
+ */
 export async function openPage({ port, documents, clock, log }: PageOptions): Promise<Listener | null> {
   const server = plainServer(requestListener('the page', pageAnswers(documents, clock)))
   try {
@@ -72,21 +76,24 @@ function pageAnswers(documents: PageOptions['documents'], clock: Clock): Respond
   }
 }
 
-/** The same with its text, so that it can be sent again. */
+/** Buffers the body of a streamed response, so that it can be sent more than once. */
 async function textOf(answering: Promise<HttpAnswer>): Promise<HttpAnswer> {
   const answer = await answering
   return { ...answer, pieces: [...answer.pieces] }
 }
 
 const OWN_HOST = /^(?:localhost|127\.0\.0\.1|\[::1\])(?::\d{1,5})?$/i
-/** `none`: somebody typed the address, or a program opened it. */
+/**
+ * Accepted values of the Sec-Fetch-Site header. `none` means that the user typed the URL or another application opened
+ * it.
+ */
 const OWN_SITES: ReadonlySet<unknown> = new Set([undefined, 'same-origin', 'none'])
 
 /**
- * Why a request with these headers is refused; null: it is answered. Any web page that is open in the same browser can
- * send requests to localhost. The browser hides the answers from it, unless a name of its own leads to 127.0.0.1 (DNS
- * rebinding): then `Host` has that name. Requests of other sites are refused, too, so that they cannot make the
- * controller compute.
+ * Checks the Host, Origin and Sec-Fetch-Site headers of a web UI request. Returns the reason for denying it, or null if
+ * it is allowed. Any web page in the same browser can send requests to localhost. The browser hides the responses from
+ * that page unless its domain resolves to 127.0.0.1 (DNS rebinding), in which case `Host` contains that domain.
+ * Cross-site requests are denied too, so that they cannot put load on the controller.
  */
 export function whyRefused({ host = '', origin, ...others }: IncomingHttpHeaders): string | null {
   if (!OWN_HOST.test(host)) return 'this page has the address http://localhost or http://127.0.0.1, and no other name'

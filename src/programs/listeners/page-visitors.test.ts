@@ -6,23 +6,31 @@ import { whyRefused } from './page-listener.ts'
 
 const CASES: [string, IncomingHttpHeaders, RegExp | null][] = [
   ['localhost', { host: 'localhost:7480' }, null],
-  ['in capitals', { host: 'LocalHost:7480' }, null],
+  ['localhost in mixed case', { host: 'LocalHost:7480' }, null],
   ['127.0.0.1', { host: '127.0.0.1:40123', 'sec-fetch-site': 'none' }, null],
   ['::1', { host: '[::1]:7480', 'sec-fetch-site': 'same-origin' }, null],
-  ['its own script', { host: 'localhost:1', origin: 'http://localhost:1', 'sec-fetch-site': 'same-origin' }, null],
-  ['no Host', {}, /no other name/],
-  ['a name that leads to 127.0.0.1', { host: 'rebound.example:7480' }, /no other name/],
-  ['a name that begins alike', { host: 'localhost.example' }, /no other name/],
-  ['a name that ends alike', { host: 'example.localhost' }, /no other name/],
-  ['an address of the Pod', { host: '10.244.0.7:7480' }, /no other name/],
-  ['a user before the host', { host: 'localhost@example' }, /no other name/],
-  ['another site', { host: 'localhost:1', 'sec-fetch-site': 'cross-site' }, /another web page/],
-  ['another port of this machine', { host: 'localhost:1', 'sec-fetch-site': 'same-site' }, /another web page/],
-  ['another origin', { host: 'localhost:1', origin: 'http://localhost:2' }, /another web page/],
-  ['a hidden origin', { host: 'localhost:1', origin: 'null' }, /another web page/],
+  [
+    'a same-origin script request',
+    { host: 'localhost:1', origin: 'http://localhost:1', 'sec-fetch-site': 'same-origin' },
+    null,
+  ],
+  ['a request without a Host header', {}, /no other name/],
+  ['a DNS rebinding hostname', { host: 'rebound.example:7480' }, /no other name/],
+  ['a hostname that starts with localhost', { host: 'localhost.example' }, /no other name/],
+  ['a hostname that ends with localhost', { host: 'example.localhost' }, /no other name/],
+  ['the Pod IP as host', { host: '10.244.0.7:7480' }, /no other name/],
+  ['a Host header with localhost as userinfo', { host: 'localhost@example' }, /no other name/],
+  ['a cross-site request', { host: 'localhost:1', 'sec-fetch-site': 'cross-site' }, /another web page/],
+  [
+    'a request from another port on localhost',
+    { host: 'localhost:1', 'sec-fetch-site': 'same-site' },
+    /another web page/,
+  ],
+  ['a different Origin header', { host: 'localhost:1', origin: 'http://localhost:2' }, /another web page/],
+  ['an opaque (null) Origin header', { host: 'localhost:1', origin: 'null' }, /another web page/],
 ]
 for (const [name, headers, expected] of CASES) {
-  test(`${name}: ${expected === null ? 'answered' : 'refused'}`, () => {
+  test(`the web UI origin check for ${name}: request is ${expected === null ? 'answered' : 'refused'}`, () => {
     const why = whyRefused(headers)
     if (expected === null) assert.equal(why, null)
     else assert.match(why ?? '', expected)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Metrics of the process, with the names that every Prometheus client uses, and of its event loop. */
+/** Exports the standard Prometheus process metrics and the event loop metrics. */
 import { readdirSync } from 'node:fs'
 import type { Clock } from '../../lib/clock.ts'
 import type { Sample } from '../../lib/metric.ts'
@@ -7,10 +7,16 @@ import type { Metrics } from '../../lib/metrics.ts'
 import { VERSION } from '../../lib/version.ts'
 import { watchLoopTurns } from '../../os/loop-turns.ts'
 
-/** No turn should take longer than 20 ms. */
+/**
+ * Histogram buckets for the duration of an event loop iteration, in milliseconds. No iteration should take longer than
+ * 20 ms.
+ */
 const TURN_BOUNDS_MS = [1, 5, 10, 20, 50, 100, 200, 500, 1000]
 
-/** Registers the metrics and starts to measure the turns of the event loop. Throws Fault `noAddon`. */
+/**
+ * Registers the process metrics and starts measuring event loop iterations. Throws an OperationalError with code
+ * `noAddon` if the native addon is missing.
+ */
 export function registerProcessMetrics(metrics: Metrics, program: string, clock: Clock): void {
   const startSeconds = clock.wallMs() / 1000 - process.uptime()
   metrics
@@ -32,10 +38,13 @@ export function registerProcessMetrics(metrics: Metrics, program: string, clock:
   registerLoopMetrics(metrics)
 }
 
-/** Empty if /proc cannot be read, for example because no file descriptor is left. */
+/**
+ * Returns the number of open file descriptors as a sample, or no sample if /proc cannot be read, for example because no
+ * descriptor is left.
+ */
 function openDescriptors(): readonly Sample<never>[] {
   try {
-    return [[{}, readdirSync('/proc/self/fd').length - 1]] // without the one that reads the directory
+    return [[{}, readdirSync('/proc/self/fd').length - 1]] // Excludes the descriptor that reads the directory.
   } catch {
     return []
   }

@@ -1,23 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Whether a daemon is ready, as named conditions. `/readyz?verbose` lists them, so that people see why a Pod is not
- * ready. Each part of a daemon owns one condition, and says what it waits for.
+ * Tracks the readiness of a daemon as named conditions. `/readyz?verbose` lists them, so that operators can see why a
+ * Pod is not ready. Each component of a daemon owns one condition and reports what it is waiting for.
  */
 export class Readiness {
-  /** By name, in the order of their first use. Each function returns what is missing, or null. */
+  /**
+   * The checks by condition name, in order of first use. Each returns the not-ready reason, or null if the condition is
+   * met.
+   */
   readonly #conditions = new Map<string, () => string | null>()
 
-  /** Sets a condition that is checked on each request: `missing` returns what the part waits for, or null. */
+  /**
+   * Sets a readiness condition that is evaluated on each request. `check` returns the not-ready reason, or null if the
+   * condition is met.
+   */
   ask(condition: string, missing: () => string | null): void {
     this.#conditions.set(condition, missing)
   }
 
-  /** Makes the daemon not ready; `reason` is what this part waits for. */
+  /**
+   * Marks a condition as unmet, which makes the daemon not ready. `reason` describes what the component is waiting for.
+   */
   waitFor(condition: string, reason: string): void {
     this.ask(condition, () => reason)
   }
 
-  /** Marks the condition as met. */
+  /** Marks a readiness condition as met. */
   met(condition: string): void {
     this.ask(condition, () => null)
   }
@@ -26,7 +34,7 @@ export class Readiness {
     return [...this.#conditions.values()].every((missing) => missing() === null)
   }
 
-  /** One line per condition, in the format of Kubernetes' own /readyz?verbose. */
+  /** Formats one line per readiness condition, like /readyz?verbose of the Kubernetes API server. */
   describe(): string {
     return Array.from(this.#conditions, ([name, missing]) => [name, missing()] as const)
       .map(([name, reason]) => (reason === null ? `[+]${name} ok\n` : `[-]${name} ${reason}\n`))

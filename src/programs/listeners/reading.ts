@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What can be read from a daemon, and by whom: /metrics and the documents, with or without a token. */
+/** Implements the GET handlers for /metrics and the admin API, with and without token authorization. */
 import { Fault } from '../../lib/fault.ts'
 import type { Log } from '../../lib/log.ts'
 import { METRICS_TYPE, type Metrics } from '../../lib/metrics.ts'
@@ -10,13 +10,16 @@ import type { AccessDecision, Gatekeeper } from './gatekeeper.ts'
 
 export type Readable = Readonly<{
   metrics: Metrics
-  /** Null while the daemon starts: it listens before it knows anything. */
+  /**
+   * Returns the admin API handlers, or null while the daemon is starting. The servers listen before the daemon has any
+   * state.
+   */
   documents(): Documents | null
 }>
 
 const STARTING = plain(503, 'this is still starting: /readyz?verbose on the health port says what it waits for')
 
-/** The plain listener: only metrics, for everybody. */
+/** Creates the handler for the plain HTTP port, which serves only /metrics and requires no authentication. */
 export function openly({ metrics }: Readable): Respond {
   return (_request, path) => {
     if (path === '/metrics') return metricsAnswer(metrics)
@@ -25,7 +28,7 @@ export function openly({ metrics }: Readable): Respond {
   }
 }
 
-/** The local socket: everything, for each admitted user. */
+/** Creates the handler for the local socket, which serves /metrics and the whole admin API without a token. */
 export function locally({ metrics, documents }: Readable): Respond {
   return ({ url = '' }, path) => {
     const name = documentAt(path, ALL_DOCUMENTS)
@@ -35,7 +38,10 @@ export function locally({ metrics, documents }: Readable): Respond {
   }
 }
 
-/** The secure listener: everything, for users whom the API server allows it. `gatekeeperOf`: null at the start. */
+/**
+ * Creates the handler for the HTTPS port, which serves /metrics and the admin API to clients that the API server
+ * authorizes. `getAuthorizer` returns null while the daemon is starting.
+ */
 export function guarded(readable: Readable, gatekeeperOf: () => Gatekeeper | null, log: Log): Respond {
   const answer = locally(readable)
   return async (request, path) => {

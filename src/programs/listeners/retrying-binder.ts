@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Binds the TCP ports that a speaker does not need in order to announce: those for health probes and metrics. */
+/**
+ * Binds the TCP ports for health probes and metrics, and retries while they are in use. A speaker does not need them in
+ * order to announce.
+ */
 import type { Server } from 'node:http'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
@@ -16,10 +19,16 @@ export type PortRequest = Readonly<{
   flag: keyof typeof PURPOSES
 }>
 
-/** Starts a server on a port. Throws Fault `taken` or `system`. */
+/**
+ * Starts a server on a TCP port. Throws an OperationalError with code `taken` if the port is in use, or `system` for
+ * other errors.
+ */
 export type Bind = (server: Server, request: PortRequest) => Promise<Listener>
 
-/** By flag: what the port serves, and what a user needs to know if it is in use. */
+/**
+ * Describes each port flag for error messages: what the port serves, the effect of a conflict, and the Helm value that
+ * changes it.
+ */
 const PURPOSES = {
   'health-probe-port': {
     name: 'health probes',
@@ -34,14 +43,16 @@ const PURPOSES = {
   },
 } as const
 
-/** Binds the port, and throws Fault `taken` if it is in use. */
+/**
+ * Binds a server to a TCP port without retrying. Throws an OperationalError with code `taken` if the port is in use.
+ */
 export async function bindOnce(server: Server, { port, host, flag }: PortRequest): Promise<Listener> {
   return await listen(server, { port, ...(host !== undefined && { host }) }, `port ${port} for ${PURPOSES[flag].name}`)
 }
 
 /**
- * A speaker shares the ports of its node with every other program there. If one is in use, the speaker reports the
- * conflict, keeps announcing, and binds the port as soon as it is free.
+ * Binds the ports of a speaker, which shares the host network with every other process on its node. If a port is in
+ * use, the speaker reports the conflict, keeps announcing, and binds the port as soon as it is free.
  */
 export class RetryingBinder {
   readonly #clock: Clock
@@ -53,12 +64,15 @@ export class RetryingBinder {
     this.#log = log
   }
 
-  /** Returns one message for each port that is still in use by another program. */
+  /** Returns one message for each port that another process is still using. */
   conflicts(): readonly string[] {
     return [...this.#conflicts.values()]
   }
 
-  /** Resolves after the first attempt, also if the port is in use. Throws Fault `system` for any other error. */
+  /**
+   * Binds a server to a TCP port, and keeps retrying in the background if the port is in use. Resolves after the first
+   * attempt. Throws an OperationalError with code `system` for any other error.
+   */
   async bind(server: Server, request: PortRequest): Promise<Listener> {
     try {
       return await bindOnce(server, request)

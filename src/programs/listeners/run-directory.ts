@@ -1,21 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The directory for the local socket and for files that survive the process, if it can be written. */
+/** The directory for the local socket and for files that survive a restart, and whether it is usable. */
 import { accessSync, constants, existsSync, mkdirSync, type Stats, statSync } from 'node:fs'
 import { reasonOf } from '../../lib/fault.ts'
 
 export type RunDirectory =
   | Readonly<{ usable: true; path: string }>
-  /** `why` is a sentence for people. */
+  /** `reason` is a human-readable message. */
   | Readonly<{ usable: false; path: string; why: string }>
 
 /**
- * Creates the directory of --run-dir if necessary, for its owner only. This fails in a read-only image. A directory
- * that others may write to, such as a Pod's emptyDir, is accepted; one of another user is not, since that user could
- * replace anything in it.
+ * Creates the --run-dir directory with mode 0700 if necessary, and checks that it is usable. It is unusable on a
+ * read-only file system. A directory that other users can write to, such as a Pod's emptyDir, is accepted. A directory
+ * that another user owns is not, because that user could replace anything in it.
  */
 export function openRunDirectory(path: string): RunDirectory {
   try {
-    // Not recursive: the parent (/run) exists or is wrong, and Node's recursive mkdir never returns for /proc.
+    // The mkdir is not recursive: a missing parent (/run) is an error, and the recursive mkdir of Node.js never returns
+    // for a path in /proc.
     if (!existsSync(path)) mkdirSync(path, { mode: 0o700 })
     accessSync(path, constants.W_OK | constants.X_OK)
     const owner = strangerOf(statSync(path))
@@ -29,8 +30,9 @@ export function openRunDirectory(path: string): RunDirectory {
 const WRITABLE_BY_OTHERS = 0o022
 
 /**
- * Why an opened file must not be read or written, as half a sentence; null if it is a file of ours. Other users who may
- * write to the directory can put links, pipes or files of their own there.
+ * Checks that an opened file is safe to read and write. Returns the reason as a predicate such as "is not a regular
+ * file", or null if it is safe. Other users who can write to the directory could plant links, pipes or their own files
+ * there.
  */
 export function distrustOf(stats: Stats): string | null {
   if (!stats.isFile()) return 'is no file'
@@ -39,7 +41,7 @@ export function distrustOf(stats: Stats): string | null {
   return strangerOf(stats)
 }
 
-/** For open(2): follows no link, and does not wait for the other end of a pipe. */
+/** Flags for open(2) that prevent following a symbolic link and blocking on a named pipe. */
 export const CAUTIOUS = constants.O_NOFOLLOW | constants.O_NONBLOCK
 
 function strangerOf({ uid }: Stats): string | null {

@@ -14,17 +14,17 @@ registerProcessMetrics(metrics, 'controller', systemClock)
 metrics
   .gauge('addresses', 'Of many pools.', ['pool'])
   .readFrom(() => Array.from({ length: 2000 }, (_, pool) => [{ pool: `pool-${pool}` }, pool]))
-const server = plainServer(requestListener('the metrics listener', openly({ metrics, documents: () => null })))
+const server = plainServer(requestListener('the metrics server', openly({ metrics, documents: () => null })))
 const { port, close } = await listen(server, { port: 0, host: '127.0.0.1' }, 'metrics')
 after(close)
 
-test('who sends more requests before the first is answered is cut off', async () => {
+test('the metrics server disconnects a client that pipelines requests', async () => {
   const socket = createConnection({ port, host: '127.0.0.1' })
-  socket.on('error', () => undefined) // the server closes it while we write
+  socket.on('error', () => undefined) // The server closes the socket while the client is still writing.
   socket.resume()
   socket.write('GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(1000))
   let received = 0
   socket.on('data', (data) => (received += data.toString().split('HTTP/1.1 200').length - 1))
-  await new Promise((resolve) => socket.once('close', resolve)) // `once` would reject after a reset
-  assert.ok(received < 2, `${received} answers`)
+  await new Promise((resolve) => socket.once('close', resolve)) // `once` would reject after a connection reset.
+  assert.ok(received < 2, `received ${received} responses`)
 })

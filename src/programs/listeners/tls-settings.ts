@@ -1,32 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Translates `--tls-min-version`, `--tls-cipher-suites` and `--tls-curve-preferences` for OpenSSL. They have Go's names
- * and numbers, since existing manifests use them. As in Go, the suites of TLS 1.3 cannot be chosen.
+ * Translates `--tls-min-version`, `--tls-cipher-suites` and `--tls-curve-preferences` to OpenSSL settings. The flags
+ * use Go's names and numbers, because existing manifests do. As in Go, the TLS 1.3 cipher suites are not configurable.
  */
 
 export type TlsFlags = Readonly<{
-  /** '', VersionTLS12 or VersionTLS13. */
+  /** The minimum TLS version: '', VersionTLS12 or VersionTLS13. */
   minVersion: string
-  /** Go's names; empty: the default. */
+  /** Cipher suites by their Go names; empty for the default. */
   cipherSuites: readonly string[]
-  /** Go's CurveIDs as text, the preferred first; empty: the default. */
+  /** Go CurveIDs as strings, in order of preference; empty for the default. */
   curves: readonly string[]
 }>
 
-/** For tls.createServer. */
+/** TLS options in the format of `tls.createServer`. */
 export type TlsSettings = Readonly<{ minVersion: 'TLSv1.2' | 'TLSv1.3'; ciphers?: string; ecdhCurve?: string }>
 
 export type TlsReading =
   | Readonly<{ ok: true; settings: TlsSettings }>
   | Readonly<{
       ok: false
-      /** One sentence that names the flag. */
+      /** An error message that names the invalid flag. */
       message: string
     }>
 
 const TLS13_SUITES = ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256']
 
-/** Go's names of the suites before TLS 1.3, without those with RC4 or 3DES, which OpenSSL no longer has. */
+/**
+ * Maps Go's cipher suite names to OpenSSL's. Suites with RC4 or 3DES are omitted, because OpenSSL no longer supports
+ * them.
+ */
 const SUITES: ReadonlyMap<string, string> = new Map([
   ['TLS_RSA_WITH_AES_128_CBC_SHA', 'AES128-SHA'],
   ['TLS_RSA_WITH_AES_256_CBC_SHA', 'AES256-SHA'],
@@ -50,7 +53,7 @@ const SUITES: ReadonlyMap<string, string> = new Map([
   ...TLS13_SUITES.map((name) => [name, name] as const),
 ])
 
-/** Go's CurveIDs, which are the numbers of the IANA registry. */
+/** Maps Go's CurveIDs, which are the numbers in the IANA registry, to OpenSSL's group names. */
 const CURVES: ReadonlyMap<number, string> = new Map([
   [23, 'P-256'],
   [24, 'P-384'],
@@ -61,7 +64,7 @@ const CURVES: ReadonlyMap<number, string> = new Map([
   [4589, 'SecP384r1MLKEM1024'],
 ])
 
-/** The settings for the three flags, or what is wrong with them. */
+/** Parses the three --tls-* flags. Returns the TLS settings, or an error message for the first invalid flag. */
 export function readTlsFlags({ minVersion, cipherSuites, curves }: TlsFlags): TlsReading {
   if (!['', 'VersionTLS12', 'VersionTLS13'].includes(minVersion)) {
     return no(`--tls-min-version is ${JSON.stringify(minVersion)}, which is not one of VersionTLS12, VersionTLS13`)

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The panel about what is selected: the document `explain`, or the whole cluster. */
+/**
+ * Renders the web UI's detail panel, which shows the `explain` response for the selected object, or a cluster overview.
+ */
 
 import type { ExplainDocument, ExplainStep, Fact } from '../../advice/explain-document.ts'
 import { type Finding, headOf } from '../../advice/finding.ts'
@@ -18,7 +20,10 @@ import { count } from './service-words.ts'
 const MOST_FINDINGS = 50
 const MARKS = { good: '✓', bad: '✕', plain: '·' } as const
 
-/** Why something is as it is, and what would help. */
+/**
+ * Renders an `explain` response in the detail panel: the result, related findings, suggested fix, reasoning and
+ * history.
+ */
 export function explanation(document: ExplainDocument): readonly Child[] {
   const { answer, isTrouble, code, since, steps, remedy, history } = document
   const facts = [code, since === null ? null : `since ${timeText(since)}`].filter((text) => text !== null)
@@ -49,7 +54,10 @@ function stepText({ title, facts }: ExplainStep): readonly Child[] {
   return [element('h3', {}, title), element('ul', { class: 'facts' }, ...items)]
 }
 
-/** What concerns all: the findings, each cause once, and what is held back. */
+/**
+ * Renders the cluster overview in the detail panel: the findings, with each cause listed once, and any configuration
+ * that is not applied.
+ */
 export function aboutCluster(status: StatusDocument): readonly Child[] {
   const { findings, unchecked, heldBack, look, connections, globalServices, configured, leader, version } = status
   const sharing = (globalServices ?? []).map(({ service, traffic, message }): Fact => {
@@ -95,7 +103,7 @@ function findingText(findings: readonly Finding[]): readonly Child[] {
     : [element('h3', {}, 'To be mended'), element('ul', { class: 'facts' }, ...items), ...more]
 }
 
-/** The Services in a part of a pool. */
+/** Renders the Services that have an address in the selected range of a pool. */
 export function aboutRange(rows: readonly ServiceRow[]): readonly Child[] {
   return [
     element('p', { class: 'verdict' }, `${count(rows.length, 'Service')} here.`),

@@ -1,20 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Makes elements. Text from the cluster becomes text nodes and attributes, and is never read as HTML. */
+/**
+ * DOM construction for the web UI. Text from the cluster only becomes text nodes and attribute values and is never
+ * parsed as HTML.
+ */
 
 export type Child = Element | string
 type Attributes = Readonly<Record<string, string | null>>
 
-/** Attributes that are null are left out. */
+/** Creates an HTML element with the given attributes and children. Attributes with a null value are omitted. */
 export function element(name: string, attributes: Attributes, ...children: readonly Child[]): HTMLElement {
   return filled(document.createElement(name), attributes, children)
 }
 
-/** A paragraph that is less important than others. */
+/** Creates a paragraph of secondary, de-emphasized text. */
 export function faint(text: string): HTMLElement {
   return element('p', { class: 'faint' }, text)
 }
 
-/** The same for the elements of SVG. */
+/** Creates an SVG element with the given attributes and children. Attributes with a null value are omitted. */
 export function shape(name: string, attributes: Attributes, ...children: readonly Child[]): SVGElement {
   return filled(document.createElementNS('http://www.w3.org/2000/svg', name), attributes, children)
 }
@@ -25,7 +28,7 @@ function filled<E extends Element>(made: E, attributes: Attributes, children: re
   return made
 }
 
-/** The element of page.html with this id. */
+/** Returns the element of the UI's HTML document with this ID. Throws if there is none. */
 export function placeOf(id: string): HTMLElement {
   const found = document.getElementById(id)
   if (!found) throw new Error(`page.html has no element ${id}`)
@@ -34,7 +37,9 @@ export function placeOf(id: string): HTMLElement {
 
 const drawn = new WeakMap<Element, string>()
 
-/** Draws the content of `place` again if `data` has changed. The link that had the focus keeps it. */
+/**
+ * Replaces the content of `container` if `data` has changed since the last call. Keyboard focus stays on the same link.
+ */
 export function redraw(place: HTMLElement, data: unknown, draw: () => readonly Child[]): void {
   const text = JSON.stringify(data)
   if (drawn.get(place) === text) return
@@ -45,7 +50,7 @@ export function redraw(place: HTMLElement, data: unknown, draw: () => readonly C
   if (focused !== null) linksTo(focused, place)[0]?.focus({ preventScroll: true })
 }
 
-/** Links in `place` with this `href`. */
+/** Returns the links inside `container` that have this `href`. */
 export function linksTo(href: string, place: ParentNode = document): readonly HTMLElement[] {
   return [...place.querySelectorAll<HTMLElement>(`a[href="${CSS.escape(href)}"]`)]
 }

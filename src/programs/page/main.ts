@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The page: asks for the documents while somebody looks, and draws what has changed. */
+/**
+ * Entry point of the web UI. Polls the controller's API while the browser tab is visible and redraws what has changed.
+ */
 import type { ExplainDocument } from '../../advice/explain-document.ts'
 import {
   isTrouble,
@@ -19,18 +21,21 @@ import { serviceList } from './service-list.ts'
 import { count, found } from './service-words.ts'
 
 const STATUS_MS = 2000
-/** Moves come from events, and explanations are computed: both cost more. */
+/**
+ * Poll interval for failovers and explanations, which are more expensive because they are read from Events or computed
+ * on demand.
+ */
 const OTHERS_MS = 10_000
 
-/** What `metallb page -o FILE` writes into the page. */
+/** The data that `metallb ui -o FILE` embeds in an HTML snapshot. */
 type PageData = Readonly<{
   status: StatusDocument
   moves: MovesDocument
-  /** Of Services with trouble, by their names. */
+  /** Explanations of unhealthy Services, by `namespace/name`. */
   explanations: Readonly<Record<string, ExplainDocument>>
 }>
 
-/** Null: the controller that serves the page is asked instead. */
+/** The embedded snapshot, or null if the UI is served live and queries the controller. */
 const file: PageData | null = JSON.parse(placeOf('data').textContent || 'null')
 const search = placeOf('search')
 let status: StatusDocument | null = null
@@ -70,7 +75,7 @@ function drawAnswer(now: StatusDocument, { kind, name }: Selection): void {
     const row = now.services.find(({ service }) => kind === 'service' && service === name)
     return [faint(file ? aboutFile(row?.message) : 'Asking the controller …')]
   }
-  // Without the time of the answer: who reads or copies it is not to be disturbed.
+  // Exclude the response's timestamp, so that a redraw does not disturb a user who is reading or selecting text.
   const data = kind === '' ? aboutAll(now) : kind === 'range' ? servicesIn(name, now.services) : { ...answer, at: '' }
   redraw(placeOf('answer-text'), [kind, name, data], content)
 }
@@ -106,13 +111,16 @@ function summaryOf({ services, nodes, sessions, conflicts, heldBack, findings }:
   ].join(' · ')
 }
 
-/** Null if the controller does not answer. */
+/** Fetches an endpoint of the controller's API. Returns null if the request fails or times out. */
 async function ask<T>(document: string): Promise<T | null> {
   const reply = await fetch(`/api/v1/${document}`, { signal: AbortSignal.timeout(10_000) }).catch(() => null)
   return reply?.ok ? await reply.json().catch(() => null) : null
 }
 
-/** A file explains only Services with trouble. */
+/**
+ * Returns the explanation of the selected object, or null if none is available. A snapshot includes only unhealthy
+ * Services.
+ */
 async function explained({ kind, name }: Selection): Promise<ExplainDocument | null> {
   if (file) return (kind === 'service' && file.explanations[name]) || null
   return await ask(`explain?${new URLSearchParams({ kind, name }).toString()}`)
@@ -139,7 +147,7 @@ function freshnessOf({ at, leads, leader }: StatusDocument): string {
   return `live, ${timeText(at)}${isFollower ? ' · this controller does not lead: run kubectl metallb page again' : ''}`
 }
 
-/** Without an answer, what is known stays. */
+/** Refreshes the failover list and the explanation. The previous data is kept if a request fails. */
 async function lookCloser(): Promise<void> {
   othersAt = performance.now()
   const latest = await (file?.moves ?? ask<MovesDocument>('moves'))
@@ -156,7 +164,7 @@ async function explainSelected(): Promise<void> {
   draw()
 }
 
-/** Nobody asks while the page is hidden. */
+/** Polls the controller's status periodically, skipping polls while the browser tab is hidden. */
 async function follow(): Promise<void> {
   if (!document.hidden) await look()
   if (!file) setTimeout(() => void follow(), STATUS_MS)
@@ -175,7 +183,10 @@ window.addEventListener('hashchange', select)
 document.addEventListener('visibilitychange', () => void (document.hidden || look()))
 void follow()
 
-/** Three lists, and the lines between them. The lists say the same as the lines to those who do not see them. */
+/**
+ * Renders the topology as three lists (routers, nodes, addresses) connected by lines. The lists convey the same
+ * information to screen readers.
+ */
 export function mapDrawing({ routers, nodes, addresses, links }: MapContent): readonly Child[] {
   if (nodes.length === 0) return [faint('No Nodes are known here.')]
   const rows = Math.max(routers.length, nodes.length, addresses.length)

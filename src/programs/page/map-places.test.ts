@@ -47,7 +47,7 @@ const STATUS: StatusDocument = {
   globalServices: [],
 }
 
-/** Links by the titles of what they connect, with `*` for the path and `!` for what is down. */
+/** Formats edges by the titles of their vertices, with `*` for highlighted edges and `!` for edges that are down. */
 function linksOf({ routers, nodes, addresses, links }: MapContent): string[] {
   return [
     ...links[0].map((link) => ({ ...link, a: routers[link.from]?.title, b: nodes[link.to]?.title })),
@@ -65,13 +65,13 @@ const CASES: [string, string, string, string[]][] = [
     ['Layer 2-n1', 'Layer 2-n2', 'n1-192.0.2.1', 'n1-192.0.2.2', 'n2-192.0.2.2', 'tor-n1', 'tor-n2!'],
   ],
   [
-    'a Service on Layer 2',
+    'a Layer 2 Service',
     'service',
     'a/web',
     ['Layer 2-n1*', 'Layer 2-n2', 'n1-192.0.2.1*', 'n1-192.0.2.2', 'n2-192.0.2.2', 'tor-n1', 'tor-n2!'],
   ],
   [
-    'a Service by BGP, with one session down',
+    'a BGP Service with one session down',
     'service',
     'a/shop',
     ['Layer 2-n1', 'Layer 2-n2', 'n1-192.0.2.1', 'n1-192.0.2.2*', 'n2-192.0.2.2*', 'tor-n1*', 'tor-n2!'],
@@ -84,10 +84,11 @@ const CASES: [string, string, string, string[]][] = [
   ],
 ]
 for (const [what, kind, name, expected] of CASES) {
-  test(`the path of ${what}`, () => assert.deepEqual(linksOf(mapOf(STATUS, { kind, name })), expected))
+  test(`buildTopology highlights the expected edges when ${what} is selected`, () =>
+    assert.deepEqual(linksOf(mapOf(STATUS, { kind, name })), expected))
 }
 
-test('everything keeps its place when a node is lost, which is said in words', () => {
+test('buildTopology keeps the node order when a node is lost and labels that node', () => {
   const { nodes } = mapOf(STATUS, { kind: '', name: '' })
   assert.deepEqual(
     nodes.map(({ title, note, tone }) => [title, note, tone]),
@@ -98,7 +99,7 @@ test('everything keeps its place when a node is lost, which is said in words', (
   )
 })
 
-test('of a thousand nodes and Services, the lost node and the path of the selected Service are shown', () => {
+test("buildTopology keeps the lost node and the selected Service's path visible among 1,000 nodes and Services", () => {
   const names = Array.from({ length: 1000 }, (_, index) => `n${index}`)
   const services = names.map((name, index) => {
     return served(`a/s${index}`, `10.0.${index >> 8}.${index & 255}`, [{ node: name, protocol: 'layer2' }])

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the map shows: routers, nodes and addresses as three columns, and who is connected with whom. Where there are too
- * many for a picture, those with trouble and those of the selected path stay, and the rest is one place.
+ * Computes the topology diagram of the web UI: routers, nodes and addresses in three columns, and the edges between
+ * them. If a column is too long, unhealthy vertices and those on the selected path are kept, and the rest are collapsed
+ * into one vertex.
  */
 import { isTrouble, type NodeRow, type ServiceRow, type StatusDocument } from '../../advice/status-document.ts'
 import { linkTo, type Selection } from './selection.ts'
@@ -9,12 +10,12 @@ import { count, type PageTone } from './service-words.ts'
 
 export type MapPlace = Readonly<{ title: string; note: string; tone: PageTone; href: string | null }>
 
-/** Between places of neighbouring columns, by their indexes. */
+/** An edge between two vertices in adjacent columns of the topology diagram, identified by their indexes. */
 export type MapLink = Readonly<{
   from: number
   to: number
   isUp: boolean
-  /** Part of the path of what is selected. */
+  /** True if the edge is on the traffic path of the selected object. */
   isOn: boolean
 }>
 
@@ -22,18 +23,19 @@ export type MapContent = Readonly<{
   routers: readonly MapPlace[]
   nodes: readonly MapPlace[]
   addresses: readonly MapPlace[]
-  /** From routers to nodes, and from nodes to addresses. */
+  /** Edges from routers to nodes, and edges from nodes to addresses. */
   links: readonly [readonly MapLink[], readonly MapLink[]]
 }>
 
-/** Places in a column before the rest is one place. */
+/** Maximum number of vertices in a column. Further entries are collapsed into one vertex. */
 const MOST = 16
 const NETWORK = 'Layer 2'
 
 type Entry = Readonly<{ key: string; place: MapPlace; isKept: boolean }>
-/** One who is connected, by the keys of both ends. */
+/** An edge whose ends are identified by vertex keys, before the columns are laid out. */
 type Wire = Readonly<{ from: string; to: string; isUp: boolean; isOn: boolean }>
 
+/** Builds the topology diagram of routers, nodes and addresses, with the traffic path of the selection highlighted. */
 export function mapOf(status: StatusDocument, selection: Selection): MapContent {
   const chosen = chosenServices(status, selection)
   const isOnPath = (node: string, protocol: string) => {
@@ -70,7 +72,7 @@ export function mapOf(status: StatusDocument, selection: Selection): MapContent 
   }
 }
 
-/** The Services whose path the selection asks for. */
+/** Returns the Services whose traffic path is highlighted for the selection. */
 function chosenServices({ services }: StatusDocument, { kind, name }: Selection): readonly ServiceRow[] {
   switch (kind) {
     case 'service':
@@ -115,7 +117,10 @@ function nodeEntry(row: NodeRow, isOnPath: boolean): Entry {
   return { key: row.name, place, isKept: isOnPath || flaw !== null }
 }
 
-/** Why the node announces nothing new, in a word or two. What somebody wants so is no trouble. */
+/**
+ * Returns a short label and a color tone for why a node accepts no new announcements, or null if it does. Intentional
+ * states, such as a drain, are not shown as errors.
+ */
 function flawOf(row: NodeRow): readonly [string, PageTone] | null {
   if (!row.ready) return ['lost', 'bad']
   if (row.speaker === false) return ['no speaker', 'bad']
@@ -131,7 +136,10 @@ function addressesOf({ addresses }: ServiceRow): string {
   return addresses.join(' ')
 }
 
-/** A place for each address; for each pool, if there are too many, and for what is selected. */
+/**
+ * Builds one vertex per address. If there are too many, builds one per pool instead, plus one for each selected
+ * Service.
+ */
 function placesOfServices({ services }: StatusDocument, chosen: readonly ServiceRow[]): Placed {
   const served = services.filter(({ addresses }) => addresses.length > 0)
   const isFew = new Set(served.map(addressesOf)).size <= MOST
@@ -154,12 +162,12 @@ function placesOfServices({ services }: StatusDocument, chosen: readonly Service
   return { entries, keyOf: keyIn }
 }
 
-/** So everything keeps its place when something goes wrong. */
+/** Compares entries by key, so that vertices keep their position when their health changes. */
 function byName(a: Entry, b: Entry): number {
   return a.key.localeCompare(b.key, 'en', { numeric: true })
 }
 
-/** Addresses in the order of the nodes that answer for them, so that few lines cross. */
+/** Sorts the address entries by the position of their announcing nodes to minimize edge crossings. */
 function besideOwners(entries: readonly Entry[], owners: readonly Wire[], nodes: Column): readonly Entry[] {
   const wires = Map.groupBy(owners, ({ to }) => to)
   const heights = new Map(
@@ -175,7 +183,10 @@ function besideOwners(entries: readonly Entry[], owners: readonly Wire[], nodes:
 
 type Column = Readonly<{ places: readonly MapPlace[]; indexOf(key: string): number }>
 
-/** The first MOST places, those first that are to be kept; the rest is one more place. */
+/**
+ * Lays out a column of at most `MOST` vertices, preferring pinned entries. The remaining entries are collapsed into one
+ * vertex.
+ */
 function column(entries: readonly Entry[], thing: string): Column {
   const isLong = entries.length > MOST
   const kept = new Set(
@@ -189,7 +200,7 @@ function column(entries: readonly Entry[], thing: string): Column {
   return { places, indexOf: (key) => indexes.get(key) ?? shown.length }
 }
 
-/** One link for all wires between the same two places: it is up if all of them are. */
+/** Merges all edges between the same two vertices. The merged edge is up only if all of them are. */
 function joined(wires: readonly Wire[], from: Column, to: Column): readonly MapLink[] {
   const links = new Map<string, MapLink>()
   for (const wire of wires) {
@@ -203,5 +214,6 @@ function joined(wires: readonly Wire[], from: Column, to: Column): readonly MapL
       isOn: link.isOn || (other?.isOn ?? false),
     })
   }
-  return [...links.values()].toSorted((a, b) => Number(a.isOn) - Number(b.isOn)) // the path lies above the others
+  // Highlighted edges are drawn last, on top of the others.
+  return [...links.values()].toSorted((a, b) => Number(a.isOn) - Number(b.isOn))
 }

@@ -6,7 +6,10 @@ import { count } from './service-words.ts'
 
 const MOST = 60
 
-/** Which node began to announce which Service, the latest first; of what is selected, if it has any. */
+/**
+ * Renders the list of failovers (which node started to announce which Service), newest first. The list is filtered to
+ * the selected object if any entries match.
+ */
 export function moveList(
   moves: readonly MoveRow[] | null,
   selection: Selection,
@@ -41,22 +44,22 @@ function moveItem({ at, service, node, protocol }: MoveRow): Child {
   )
 }
 
-/** The time of the day, with the date if it is another one. */
+/** Formats an ISO 8601 timestamp as the local time of day, including the date if it is not today. */
 export function timeText(iso: string): string {
   const time = new Date(iso)
   const text = time.toLocaleTimeString('en-GB')
   return time.toDateString() === new Date().toDateString() ? text : `${time.toLocaleDateString('en-CA')} ${text}`
 }
 
-/** More would be no picture. */
+/** Maximum number of nodes for which the timeline is drawn. It would be unreadable with more. */
 const MOST_NODES = 12
-/** Width of a stroke, as a part of the whole time. */
+/** Minimum width of a timeline mark, as a fraction of the whole time span. */
 const STROKE = 0.004
 
 /**
- * When nodes began to announce, as a line for each node. The list of moves beside it says the same in words.
- *
- * From the first move until now. Of a single Service on Layer 2 it shows how long each node answered.
+ * Renders a timeline with one lane per node that marks when the node started announcing, from the first failover until
+ * now. For a single Layer 2 Service, it shows how long each node announced it. The failover list conveys the same
+ * information as text.
  */
 function moveTimeline(moves: readonly MoveRow[], nowMs: number): readonly Child[] {
   const nodes = [...new Set(moves.map(({ node }) => node))].toSorted((a, b) =>
@@ -71,7 +74,7 @@ function moveTimeline(moves: readonly MoveRow[], nowMs: number): readonly Child[
     const strokes = moves.flatMap((move, index) => {
       if (move.node !== node) return []
       const x = Math.min(partAt(move.at), 1 - STROKE)
-      const next = moves[index - 1] // the latest is the first
+      const next = moves[index - 1] // The list is ordered newest first.
       const end = isOne ? (next ? partAt(next.at) : 1) : x
       return shape('rect', { x: String(x), y: '0', width: String(Math.max(end - x, STROKE)), height: '1' })
     })

@@ -27,22 +27,30 @@ const CONFLICTS: ConflictRow[] = [
 const HELD = heldAddresses(SERVICES, CONFLICTS)
 
 const CASES: [string, Partial<PoolRow>, string][] = [
-  ['each address', { addresses: ['192.0.2.0-192.0.2.5'] }, 'free used shared trouble conflict free'],
-  ['a prefix', { addresses: ['192.0.2.2/31'] }, 'shared trouble'],
-  ['never assigned', { addresses: ['192.0.2.0/31'], avoidBuggyIps: true }, 'never used'],
-  ['two blocks', { addresses: ['192.0.2.1/32', '192.0.2.9/32'] }, 'used | free'],
-  ['more than can be drawn: those in use', { addresses: ['2001:db8::/64'] }, 'used'],
-  ['no range at all', { addresses: ['nonsense'] }, ''],
+  [
+    'draws one cell per address of a range',
+    { addresses: ['192.0.2.0-192.0.2.5'] },
+    'free used shared trouble conflict free',
+  ],
+  ['draws one cell per address of a CIDR', { addresses: ['192.0.2.2/31'] }, 'shared trouble'],
+  [
+    'marks the addresses that avoidBuggyIPs excludes',
+    { addresses: ['192.0.2.0/31'], avoidBuggyIps: true },
+    'never used',
+  ],
+  ['draws each address block separately', { addresses: ['192.0.2.1/32', '192.0.2.9/32'] }, 'used | free'],
+  ['draws only the used addresses of a very large block', { addresses: ['2001:db8::/64'] }, 'used'],
+  ['skips an invalid address block', { addresses: ['nonsense'] }, ''],
 ]
 for (const [name, fields, expected] of CASES) {
-  test(`${name}: ${expected}`, () => {
+  test(`buildPoolBlocks ${name} (cells: ${expected})`, () => {
     const pool = { name: 'lan', addresses: [], autoAssign: true, avoidBuggyIps: false, ipv4: null, ipv6: null }
     const blocks = blocksOf({ ...pool, ...fields }, HELD)
     assert.equal(blocks.map(({ cells }) => cells.map(({ state }) => state).join(' ')).join(' | '), expected)
   })
 }
 
-test('a large block is shown as ranges, each with the part that is in use', () => {
+test('buildPoolBlocks divides a large block into ranges, each with its fraction in use', () => {
   const pool = {
     name: 'lan',
     addresses: ['192.0.0.0/16'],

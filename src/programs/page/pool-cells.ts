@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the squares of a pool stand for: an address each, or a range of them where the pool is large. */
+/**
+ * Computes the cells of a pool's grid in the web UI. Each cell represents one address, or a range of addresses if the
+ * pool is large.
+ */
 
 import {
   type ConflictRow,
@@ -16,23 +19,25 @@ export type CellState = 'free' | 'used' | 'shared' | 'trouble' | 'conflict' | 'n
 
 export type PoolCell = Readonly<{
   state: CellState
-  /** The address or the range, and who has it. */
+  /** Tooltip with the address or range and the Services that use it. */
   title: string
-  /** Selects what is there; null: nothing is. */
+  /** Link that selects the cell's contents, or null if the cell is unused. */
   href: string | null
-  /** Part of the range that is in use, 0 to 1. */
+  /** Fraction of the range that is in use, from 0 to 1. */
   fill: number
 }>
 
 export type PoolBlock = Readonly<{ text: string; cells: readonly PoolCell[] }>
 
-/** Larger blocks are shown as ranges. */
+/** Maximum size of an address block that is drawn with one cell per address. Larger blocks are drawn as ranges. */
 const MOST_SINGLE = 256n
 const MOST_RANGES = 128n
-/** Of larger blocks only the addresses in use are shown. */
+/**
+ * Maximum size of an address block that is divided into ranges. For larger blocks, only the addresses in use are drawn.
+ */
 const MOST_DIVIDED = 1n << 20n
 
-/** An address in use, or one that waits for a Service: `promise` says for which. */
+/** An address that is in use, or that is reserved or retained for the Service that `reservation` describes. */
 type Held = Readonly<{
   bits: bigint
   ip: string
@@ -42,7 +47,7 @@ type Held = Readonly<{
 }>
 export type AddressesInUse = Readonly<Record<Family, readonly Held[]>>
 
-/** All addresses in use, sorted by number. */
+/** Returns all addresses that are in use or reserved, by IP family and in numeric order. */
 export function heldAddresses(
   services: readonly ServiceRow[],
   conflicts: readonly ConflictRow[] | null,
@@ -66,7 +71,7 @@ export function heldAddresses(
   return found
 }
 
-/** The blocks of a pool in their order, as squares. */
+/** Builds the grid cells for each address block of a pool, in the order of `spec.addresses`. */
 export function blocksOf(pool: PoolRow, held: AddressesInUse): readonly PoolBlock[] {
   return pool.addresses.flatMap((text) => {
     const range = blockRange(text)
@@ -74,7 +79,7 @@ export function blocksOf(pool: PoolRow, held: AddressesInUse): readonly PoolBloc
   })
 }
 
-/** Reads `a-b` and prefixes, as spec.addresses has them. */
+/** Parses an entry of a pool's `spec.addresses`, either a range `a-b` or a CIDR. Returns undefined if it is invalid. */
 export function blockRange(text: string): Range | undefined {
   const [from, to] = text.split('-').map((part) => parseIp(part.trim()))
   if (from && to) return { family: from.family, first: from.bits, last: to.bits }
@@ -138,7 +143,7 @@ function rangeState(held: readonly Held[]): CellState {
   return held.length > 0 ? 'used' : 'free'
 }
 
-/** The Services with an address in the range `a-b`. */
+/** Returns the Services that have an address in the range `a-b`. */
 export function servicesIn(text: string, services: readonly ServiceRow[]): readonly ServiceRow[] {
   const range = blockRange(text)
   if (!range) return []

@@ -4,7 +4,7 @@ import { type Child, element, faint } from './elements.ts'
 import { type AddressesInUse, blocksOf, type CellState, heldAddresses, type PoolCell } from './pool-cells.ts'
 import { linkTo } from './selection.ts'
 
-/** Each state has a sign of its own, so that nobody has to tell colours apart. */
+/** Symbol for each cell state, so that states can be distinguished without color. */
 const SIGNS: Readonly<Record<CellState, string>> = {
   free: '',
   used: '',
@@ -23,6 +23,7 @@ const LEGEND: readonly (readonly [CellState, string])[] = [
   ['conflict', 'in conflict'],
 ]
 
+/** Renders the address usage grid of every IPAddressPool, preceded by a legend. */
 export function poolGrids({ pools, services, conflicts, promised }: StatusDocument): readonly Child[] {
   if (pools.length === 0) return [faint('There is no IPAddressPool in use.')]
   const held = heldAddresses(services, conflicts, promised)
@@ -61,7 +62,9 @@ function fillText(fill: PoolFill | null, family: string): string {
     : `${used} of ${fill.total.toLocaleString('en')} ${family} in use`
 }
 
-/** Free addresses are no links, so that the keyboard goes from one Service to the next. */
+/**
+ * Renders one grid cell. Free addresses are not links, so that keyboard navigation moves from one Service to the next.
+ */
 function square({ state, title, href, fill }: PoolCell): Child {
   const isPart = fill > 0 && fill < 1
   const level = element('span', { class: 'level' })

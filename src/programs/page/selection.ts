@@ -1,24 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is selected stands in the address of the page (`#service/default/web`), so that links select, and can be sent. */
+/**
+ * Stores the web UI's selected object in the URL fragment (`#service/default/web`), so that ordinary links change the
+ * selection and can be shared.
+ */
 
 export type Selection = Readonly<{
-  /** One of those that `explain` knows, or `range` for a part of a pool; '' if nothing is selected. */
+  /** A kind that `explain` accepts, `range` for a part of a pool, or '' if nothing is selected. */
   kind: string
   name: string
 }>
 
-/** The link that selects a thing. */
+/** Returns the URL fragment that selects an object in the web UI. */
 export function linkTo(kind: string, name: string): string {
   return `#${kind}/${encodeURI(name)}`
 }
 
-/** Reads location.hash. */
+/** Parses the selected object from `location.hash`. */
 export function selectionIn(hash: string): Selection {
   const [, kind = '', name = ''] = /^#([a-z]+)\/(.+)$/.exec(hash) ?? []
   return { kind, name: decoded(name) }
 }
 
-/** What people type may be no encoded text. */
+/** Percent-decodes text, or returns it unchanged if it is malformed, as a hand-typed URL may be. */
 function decoded(text: string): string {
   try {
     return decodeURI(text)

@@ -4,7 +4,10 @@ import { type Child, element } from './elements.ts'
 import { linkTo } from './selection.ts'
 import { STATES } from './service-words.ts'
 
-/** One link for each Service. The cause of its trouble stands once, in the panel about the cluster. */
+/**
+ * Renders one list item with a link per Service. The cause of a problem is shown only once, in the cluster overview
+ * panel.
+ */
 export function serviceList(rows: readonly ServiceRow[]): readonly Child[] {
   return rows.map((row) => element('li', {}, serviceLink(row)))
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How the page names the state of a Service, and which Services a search finds. */
+/** Defines the labels of Service states in the web UI, and the Service search filter. */
 import type { ServiceRow, ServiceState } from '../../advice/status-document.ts'
 
 export type PageTone = 'bad' | 'warn' | 'quiet' | 'fine'
 
-/** A mark that differs in its form, not only in its colour. */
+/** Label, symbol and color tone of each Service state. The symbols differ in shape as well as color. */
 export const STATES: Readonly<Record<ServiceState, Readonly<{ word: string; mark: string; tone: PageTone }>>> = {
   pending: { word: 'no address', mark: '✕', tone: 'bad' },
   taken: { word: 'has a taken address', mark: '✕', tone: 'bad' },
@@ -16,7 +16,7 @@ export const STATES: Readonly<Record<ServiceState, Readonly<{ word: string; mark
   announced: { word: 'announced', mark: '●', tone: 'fine' },
 }
 
-/** Those in which each word of the search occurs, in their order. */
+/** Returns the Services that match every whitespace-separated search term, in their original order. */
 export function found(services: readonly ServiceRow[], search: string): readonly ServiceRow[] {
   const words = search.toLowerCase().split(/\s+/).filter(Boolean)
   if (words.length === 0) return services
@@ -28,7 +28,7 @@ export function found(services: readonly ServiceRow[], search: string): readonly
   })
 }
 
-/** `1 Service`, `2,000 Services`. */
+/** Formats a number with a singular or plural noun, such as `1 Service` or `2,000 Services`. */
 export function count(number: number, thing: string): string {
   return `${number.toLocaleString('en')} ${thing}${number === 1 ? '' : 's'}`
 }

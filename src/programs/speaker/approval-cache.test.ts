@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { APPROVED_ADDRESSES } from '../../model/approved-addresses.ts'
 import { ApprovalCache } from './approval-cache.ts'
 
-test('ApprovalCache permits only what is listed, and keeps the list when the ConfigMap is deleted', () => {
+test('ApprovalCache approves only the listed Service and address, and keeps the list when the ConfigMap is deleted', () => {
   const metadata = { name: APPROVED_ADDRESSES, namespace: 'metallb-system', labels: {}, annotations: {} }
   const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { addresses: 'a/gw fd00::1' } }
   const cache = new ApprovalCache()

@@ -2,13 +2,16 @@
 import type { ObjectEvent } from '../../lib/object.ts'
 import { formatApproval, parseApprovals } from '../../model/approved-addresses.ts'
 
-/** Tracks which addresses the controller has approved for Services of other classes (model/approved-addresses.ts). */
+/**
+ * Caches the addresses that the controller has approved for Services of other load balancer classes
+ * (model/approved-addresses.ts).
+ */
 export class ApprovalCache {
   #approvals: ReadonlySet<string> = new Set()
 
   /**
-   * Takes an event about the ConfigMap, and returns the addresses whose approvals have changed. A deletion changes nothing:
-   * the controller creates the ConfigMap again, and no address may be withdrawn meanwhile.
+   * Applies a watch event for the approvals ConfigMap and returns the addresses whose approvals changed. Deletions are
+   * ignored, because the controller recreates the ConfigMap and no address may be withdrawn in the meantime.
    */
   apply({ type, object }: ObjectEvent): readonly string[] {
     if (type === 'deleted') return []
@@ -17,7 +20,10 @@ export class ApprovalCache {
     return Array.from(before.symmetricDifference(this.#approvals), (line) => line.slice(line.indexOf(' ') + 1))
   }
 
-  /** Whether the Service (`namespace/name`) of another class may use the address (canonical text). */
+  /**
+   * Returns whether a Service (`namespace/name`) of another load balancer class is approved to use the address (in
+   * canonical form).
+   */
   permits(service: string, address: string): boolean {
     return this.#approvals.has(formatApproval(service, address))
   }

@@ -11,14 +11,50 @@ const sliceOf = (namespace: string, name: string) => ({
 })
 
 const CASES = [
-  ['a new Service without an address waits', serviceCanWait, 'ADDED', PENDING, true],
-  ['a new Service with an address does not wait', serviceCanWait, 'ADDED', WITH_ADDRESS, false],
-  ['a Service that has lost its address does not wait', serviceCanWait, 'MODIFIED', PENDING, false],
-  ['a deleted Service does not wait', serviceCanWait, 'DELETED', PENDING, false],
-  ['a slice of a LoadBalancer does not wait', sliceCanWait, 'MODIFIED', sliceOf('shop', 'web'), false],
-  ['the end of such a slice does not wait', sliceCanWait, 'DELETED', sliceOf('shop', 'web'), false],
-  ['a slice of another Service waits', sliceCanWait, 'MODIFIED', sliceOf('shop', 'database'), true],
-  ['a slice of a namesake in another namespace waits', sliceCanWait, 'ADDED', sliceOf('blog', 'web'), true],
+  ['the speaker batches the watch event for a new Service without an address', serviceCanWait, 'ADDED', PENDING, true],
+  [
+    'the speaker does not batch the watch event for a new Service with an address',
+    serviceCanWait,
+    'ADDED',
+    WITH_ADDRESS,
+    false,
+  ],
+  [
+    'the speaker does not batch the watch event for a Service that lost its address',
+    serviceCanWait,
+    'MODIFIED',
+    PENDING,
+    false,
+  ],
+  ['the speaker does not batch the watch event for a deleted Service', serviceCanWait, 'DELETED', PENDING, false],
+  [
+    'the speaker does not batch an EndpointSlice update of a LoadBalancer Service',
+    sliceCanWait,
+    'MODIFIED',
+    sliceOf('shop', 'web'),
+    false,
+  ],
+  [
+    'the speaker does not batch an EndpointSlice deletion of a LoadBalancer Service',
+    sliceCanWait,
+    'DELETED',
+    sliceOf('shop', 'web'),
+    false,
+  ],
+  [
+    'the speaker batches an EndpointSlice update of a Service that is not a LoadBalancer',
+    sliceCanWait,
+    'MODIFIED',
+    sliceOf('shop', 'database'),
+    true,
+  ],
+  [
+    'the speaker batches an EndpointSlice event of a same-named Service in another namespace',
+    sliceCanWait,
+    'ADDED',
+    sliceOf('blog', 'web'),
+    true,
+  ],
 ] as const
 for (const [name, canWait, type, object, expected] of CASES) {
   test(name, () => {

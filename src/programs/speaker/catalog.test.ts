@@ -38,37 +38,49 @@ const whatServes = (catalog: Catalog, key: string) =>
 
 const A = { node: 'a' }
 const CHANGES: [string, KubeObject, 'applied' | 'deleted', readonly string[], readonly string[]][] = [
-  ['the same again', slice('s', 'web', A), 'applied', [], ['a true']],
-  ['another address of the endpoint', slice('s', 'web', { node: 'a', ip: '10.0.0.9' }), 'applied', [], ['a true']],
-  ['a second endpoint on the node', slice('s', 'web', A, { node: 'a', ip: '10.0.0.2' }), 'applied', [], ['a true']],
-  ['no longer ready', slice('s', 'web', { node: 'a', ready: false }), 'applied', ['default/web'], ['a false']],
-  ['moved to another node', slice('s', 'web', { node: 'b' }), 'applied', ['default/web'], ['b true']],
-  ['an endpoint of no node', slice('s', 'web', {}), 'applied', ['default/web'], ['null true']],
-  ['a second slice', slice('t', 'web', { node: 'b' }), 'applied', ['default/web'], ['a true', 'b true']],
+  ['the same slice is applied again', slice('s', 'web', A), 'applied', [], ['a true']],
+  ['the endpoint changes its address', slice('s', 'web', { node: 'a', ip: '10.0.0.9' }), 'applied', [], ['a true']],
+  [
+    'a second endpoint appears on the same node',
+    slice('s', 'web', A, { node: 'a', ip: '10.0.0.2' }),
+    'applied',
+    [],
+    ['a true'],
+  ],
+  [
+    'the endpoint becomes unready',
+    slice('s', 'web', { node: 'a', ready: false }),
+    'applied',
+    ['default/web'],
+    ['a false'],
+  ],
+  ['the endpoint moves to another node', slice('s', 'web', { node: 'b' }), 'applied', ['default/web'], ['b true']],
+  ['the endpoint loses its nodeName', slice('s', 'web', {}), 'applied', ['default/web'], ['null true']],
+  ['a second slice is added', slice('t', 'web', { node: 'b' }), 'applied', ['default/web'], ['a true', 'b true']],
   ['gone', slice('s', 'web', A), 'deleted', ['default/web'], []],
-  ['given to another Service of ours', slice('s', 'api', A), 'applied', ['default/web', 'default/api'], []],
-  ['given to a Service that is not ours', slice('s', 'other', A), 'applied', ['default/web'], []],
-  ['a slice of a Service that is not ours', slice('u', 'other', A), 'applied', [], ['a true']],
+  ['the slice moves to another managed Service', slice('s', 'api', A), 'applied', ['default/web', 'default/api'], []],
+  ['the slice moves to an unmanaged Service', slice('s', 'other', A), 'applied', ['default/web'], []],
+  ['a slice of an unmanaged Service is added', slice('u', 'other', A), 'applied', [], ['a true']],
 ]
 for (const [name, object, type, touched, serving] of CHANGES) {
-  test(`an EndpointSlice says that the endpoint is ready on node a, then: ${name}`, () => {
+  test(`ServiceCache reports the affected Services and their endpoints after an EndpointSlice event: ${name}`, () => {
     const catalog = filled(service('web'), service('api'), slice('s', 'web', A))
     assert.deepEqual(catalog.apply({ type, object }), touched)
     assert.deepEqual(whatServes(catalog, 'default/web'), serving)
   })
 }
 
-test('a Service that becomes a LoadBalancer later finds the endpoints that came before it', () => {
+test('ServiceCache attaches EndpointSlices that arrived before the Service became a LoadBalancer', () => {
   const catalog = filled(slice('s', 'web', A), service('web'))
   assert.deepEqual(whatServes(catalog, 'default/web'), ['a true'])
 })
 
-test('slices that say the same share what is kept of them', () => {
+test('ServiceCache shares one endpoint list between equivalent EndpointSlices', () => {
   const catalog = filled(service('web'), service('api'), slice('s', 'web', A), slice('t', 'api', A))
   assert.equal(catalog.get('default/web')?.endpoints, catalog.get('default/api')?.endpoints)
 })
 
-test('of a Service of another class, only the addresses in a pool that lists the class are known', () => {
+test('ServiceCache exposes the addresses of a Service of another class only in pools that list that class', () => {
   const ingress = ['198.51.100.1', '192.0.2.1', '203.0.113.1'].map((ip) => ({ ip }))
   const catalog = filled({ ...service('gw', { loadBalancerClass: 'other' }), status: { loadBalancer: { ingress } } })
   const knownWith = (...announceClasses: string[]) => {
@@ -80,7 +92,7 @@ test('of a Service of another class, only the addresses in a pool that lists the
 
 const having = (object: KubeObject, ip: string) => ({ ...object, status: { loadBalancer: { ingress: [{ ip }] } } })
 
-test('a Service of another class is not announced at the address of one of ours, whichever comes first', () => {
+test('ServiceCache hides a Service of another class while a managed Service has the same address, in either order', () => {
   const web = having(service('web'), 'fd00::1')
   const gateway = having(service('gw', { loadBalancerClass: 'other' }), 'FD00:0::1')
   const catalog = filled(gateway, web)
@@ -93,7 +105,7 @@ test('a Service of another class is not announced at the address of one of ours,
   assert.equal(known(), 'default/web')
 })
 
-test('Catalog.hasAddress follows the addresses of Services of any class', () => {
+test('ServiceCache.hasAddress tracks the addresses of Services of any class', () => {
   const catalog = new Catalog({ classes: [] })
   const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } }
   const [ours, other] = [service('ours'), service('other', { loadBalancerClass: 'example.com/other' })]

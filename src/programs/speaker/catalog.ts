@@ -13,35 +13,44 @@ import { MixedGates } from '../../plan/gate.ts'
 import { ApprovalCache } from './approval-cache.ts'
 import type { ReadinessDelay } from './readiness-delay.ts'
 
-/** `uid` is that of the Service, '' if a file has it. */
+/** A cached Service with its endpoints. `uid` is the Service's `metadata.uid`, or '' if it was read from a file. */
 export type Known = Readonly<{ service: AnnouncedService; uid: string; endpoints: readonly Endpoint[] }>
 
 export type CatalogOptions = Readonly<{
-  /** --lb-class; empty if it is not given. */
+  /** Load balancer classes from --lb-class, or empty if the flag is not set. */
   classes: readonly string[]
-  /** The namespace whose AddressReservations or approvals count. */
+  /** Namespace from which AddressReservations and address approvals are read. */
   namespace?: string
-  /** Whether Services of other classes need the controller's approval, as in a cluster. Otherwise AddressReservations decide. */
+  /**
+   * Whether Services of other load balancer classes need the controller's approval, as they do in a cluster. Otherwise
+   * AddressReservations decide.
+   */
   needsApprovals?: boolean
 }>
 
-/** `serving`: its distinct endpoints. */
+/** A cached EndpointSlice. `serving` holds its deduplicated endpoints. */
 type Slice = Readonly<{ name: string; serving: readonly Endpoint[] }>
 
-/** Only the controller needs the defaults that an API server would add to a file. */
+/**
+ * Parse options that skip defaulting. Only the controller needs the defaults that an API server would add to a
+ * manifest.
+ */
 const AS_IT_IS = { fillDefaults: false }
-/** A node has few addresses, but they may change. At this size the cache of `hasAddress` is cleared. */
+/** Size at which the cache behind `hasAddress` is cleared. A node has few addresses, but they may change over time. */
 const MAX_TRACKED_ADDRESSES = 256
 const NO_SLICES: readonly Slice[] = []
 
 /**
- * Our Services and those of the classes that pools list, with the endpoints of all their EndpointSlices. `apply` says
- * which Services an event affects.
+ * Caches the Services that this speaker handles and those of the classes that pools list in `announceClasses`, together
+ * with the endpoints of their EndpointSlices. `apply` returns the Services that a watch event affects.
  */
 export class Catalog {
   readonly mixedGates = new MixedGates()
   #pools = new PoolIndex([])
-  /** Only the addresses in pools that list classes: those of our Services, and those of the others. */
+  /**
+   * Address indexes for managed Services and for Services of other classes. Both cover only pools with
+   * `announceClasses`.
+   */
   readonly #ours = new AddressLists()
   readonly #others = new AddressLists()
   readonly #reservations = new ReservationCache((address) => {
@@ -51,13 +60,16 @@ export class Catalog {
   readonly #approvals: ApprovalCache | null
   readonly #namespace: string | undefined
   readonly #classes: readonly string[]
-  /** Also those of other classes that have an address: a pool may list their class later. */
+  /**
+   * Services by key. This includes Services of other classes that have an address, because a pool may list their class
+   * later.
+   */
   readonly #services = new Map<string, Readonly<{ service: AnnouncedService; uid: string }>>()
   readonly #problems = new Map<string, readonly Problem[]>()
   readonly #table = new ServingTable()
-  /** Service key → its slices; a Service seldom has more than one. */
+  /** EndpointSlices by Service key. A Service rarely has more than one. */
   readonly #slices = new Map<string, readonly Slice[]>()
-  /** `namespace/name` of a slice → key of its Service. */
+  /** Service keys by the `namespace/name` of an EndpointSlice. */
   readonly #serviceOf = new Map<string, string>()
   /** For each address that was passed to `hasAddress`, the keys of the Services that have it. */
   readonly #tracked = new Map<string, Set<string>>()
@@ -70,14 +82,14 @@ export class Catalog {
     this.#classes = classes
   }
 
-  /** Sets the pools in use. Afterwards, plan all `keys` again. */
+  /** Replaces the address pools. The caller must then replan every Service in `keys`. */
   setPools(pools: PoolIndex): void {
     this.#pools = pools
     this.#reservations.reindex()
     for (const key of this.#services.keys()) this.#index(key)
   }
 
-  /** Returns the keys (`namespace/name`) of the Services that must be planned again after this event. */
+  /** Applies a watch event and returns the keys (`namespace/name`) of the Services that must be replanned. */
   apply({ type, object }: ObjectEvent): readonly string[] {
     const present = type === 'applied'
     if (object.kind === 'Service') return this.#takeService(object, present)
@@ -109,8 +121,9 @@ export class Catalog {
   }
 
   /**
-   * Whether a Service of any class has this IPv4 address in `status.loadBalancer.ingress`. Only the first call for an address
-   * visits all Services. An index of all addresses would cost memory for each Service, and callers need only the node's own.
+   * Returns whether a Service of any class has this IPv4 address in `status.loadBalancer.ingress`. Only the first call
+   * for an address scans all Services. A full index would cost memory for every Service, and callers only look up the
+   * local node's addresses.
    */
   hasAddress(address: string): boolean {
     let keys = this.#tracked.get(address)
@@ -126,7 +139,9 @@ export class Catalog {
     return this.#services.get(key)?.service.ingress.some(({ ip }) => ip === address) ?? false
   }
 
-  /** Problems of unreadable Services. Their last readable version stays announced. */
+  /**
+   * Returns the errors of Services that failed to parse. The last valid version of each such Service stays announced.
+   */
   problems(): readonly Problem[] {
     return [...this.#problems.values()].flat()
   }
@@ -146,7 +161,10 @@ export class Catalog {
     return [key, ...this.#index(key), ...this.mixedGates.set(key, this.#services.get(key)?.service)]
   }
 
-  /** Returns the Services of other classes with an address that this Service has taken or left. */
+  /**
+   * Updates the address indexes for a Service. Returns the Services of other classes that use an address which this
+   * Service gained or released.
+   */
   #index(key: string): readonly string[] {
     const service = this.#services.get(key)?.service
     const listed = (service?.ingress ?? []).flatMap(({ ip: text }) => {
@@ -159,7 +177,10 @@ export class Catalog {
     return [...added, ...removed].flatMap((address) => this.#others.all(address))
   }
 
-  /** Keeps the slices of all Services, since any Service may become ours. */
+  /**
+   * Applies an EndpointSlice event. Slices of all Services are cached, because any Service may become a LoadBalancer
+   * that this speaker handles.
+   */
   #takeSlice(object: KubeObject, present: boolean): readonly string[] {
     const name = `${object.metadata.namespace}/${object.metadata.name}`
     const parsed = present ? parseEndpointSlice(object) : null
@@ -191,18 +212,21 @@ export class Catalog {
 
 type Shared = Readonly<{ endpoint: Endpoint; alone: readonly Endpoint[] }>
 
-/** Node names change with autoscaling. At this size the table is cleared, which costs a few copies. */
+/**
+ * Size at which the endpoint intern table is cleared. Node names change with autoscaling, and clearing costs only a few
+ * duplicate objects.
+ */
 const MOST_SHARED = 8192
 
 /**
- * Keeps only those fields of endpoints that decide announcements, in one copy for all slices. Every speaker knows every
- * slice of the cluster, since a Service may become a LoadBalancer at any time, and most slices say "ready on that
- * node".
+ * Interns endpoints, reduced to the fields that affect announcements, so that all EndpointSlices share one copy. This
+ * saves memory: every speaker caches every slice in the cluster, since a Service may become a LoadBalancer at any time,
+ * and most slices reduce to "ready on node X".
  */
 class ServingTable {
   readonly #shared = new Map<string, Shared>()
 
-  /** Returns the distinct endpoints; their number of addresses becomes 0 or 1. */
+  /** Returns the interned endpoints without duplicates. The address count of each endpoint is clamped to 0 or 1. */
   reduce(endpoints: readonly Endpoint[]): readonly Endpoint[] {
     const distinct = [...new Set(endpoints.map((endpoint) => this.#share(endpoint)))]
     const [first, second] = distinct

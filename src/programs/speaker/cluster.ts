@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The speaker in a cluster. It announces by the last known state of the API server, as soon as it has received it and
- * even while the server is away. Writes to the API server come later (status/reports.ts).
+ * Connects the speaker to a Kubernetes cluster. The speaker announces from the last known API server state as soon as
+ * it has that state, and continues while the API server is unavailable. Status writes start later (status/reports.ts).
  */
 
 import { statfs } from 'node:fs/promises'
@@ -46,32 +46,44 @@ import { complain } from './status/complaint.ts'
 import { Reports } from './status/reports.ts'
 import { tookBareOpen } from './status/session-state-api.ts'
 
-/** Time limit for reading the last valid configuration, if an error leaves this node without one. */
+/** Timeout for reading the last known good configuration, when an error leaves this node without a valid one. */
 const RECALL_MS = 2000
 
-/** What differs between a speaker in a cluster and one on a directory of manifests. */
+/**
+ * The dependencies that differ between a speaker in a Kubernetes cluster and a speaker that reads a directory of
+ * manifests.
+ */
 export type SpeakerEnvironment = Readonly<{
-  /** Null on a directory, where `complain`, `recall`, `isRemoved`, `isLast`, `tookBareOpen` and `report` are unset. */
+  /**
+   * The Kubernetes client. It is null for a manifest directory, in which case all optional functions of this type are
+   * unset.
+   */
   api: KubeApi | null
-  /** Namespace whose metallb.io objects count. */
+  /** Namespace from which metallb.io objects are read. */
   namespace: string
   source: ObjectSource
-  /** Finds other speakers. */
+  /** Creates the discovery that finds peer speakers. */
   discover: (place: DiscoveryPlace) => Discovery
-  /** Tells the cluster why this speaker cannot start yet. */
+  /** Reports to the cluster why this speaker cannot start yet. */
   complain?: (why: string) => void
-  /** Reads the last valid configuration, from before this process started. */
+  /** Reads the last known good configuration that was stored before this process started. */
   recall?: () => Promise<string | null>
-  /** Whether no other speaker will start on this node. */
+  /** Returns whether the speaker DaemonSet was deleted, so that no replacement speaker will start on this node. */
   isRemoved?: () => Promise<boolean>
-  /** Whether no Pod with the program `connections` will follow on this node. */
+  /** Returns whether no later Pod on this node will run the connection forwarding agent. */
   isLast?: () => Promise<boolean>
   tookBareOpen?: PeeringOptions['tookBareOpen']
-  /** Connects these parts with one that writes to the API server. Start it when the speaker announces. */
+  /**
+   * Creates the reporter that writes the state of the components to the API server. Start it once the speaker
+   * announces.
+   */
   report?: (parts: Reported) => Startable
 }>
 
-/** Sends no request before the source is started. Throws a Fault for unreadable credentials. */
+/**
+ * Creates the Kubernetes client, informers and status reporter of a speaker. No request is sent until the source is
+ * started. Throws OperationalError if the credentials cannot be read.
+ */
 export async function openCluster(flags: SpeakerFlags, daemon: DaemonBase): Promise<SpeakerEnvironment> {
   const { log } = daemon
   const { api, namespace } = await openApi('speaker', flags)
@@ -99,7 +111,7 @@ export async function openCluster(flags: SpeakerFlags, daemon: DaemonBase): Prom
     const drainCounter = connections && countWhileDrained(speaker, connections, reports)
     const start = async () => {
       await fresh
-      await speaker.recall() // it may have started without the API server
+      await speaker.recall() // The speaker may have started without the API server.
       await speaker.settled()
       const owner = await findOwnPod({ ...place, podName, search }, signal)
       podName = owner?.name ?? podName
@@ -182,7 +194,9 @@ function countWhileDrained(speaker: Speaker, connections: OpenConnections, repor
   return counter
 }
 
-/** Looks for what is wrong with this node after each change of its links, the ring, the sessions or the configuration. */
+/**
+ * Starts the node checks, which rerun whenever the links, the memberlist, the BGP sessions or the configuration change.
+ */
 function checkNode(parts: Reported, reports: Reports, { portConflicts }: DaemonBase): NodeCheck {
   const { speaker, membership, routing, links } = parts
   const check = new NodeCheck({
@@ -204,7 +218,10 @@ function checkNode(parts: Reported, reports: Reports, { portConflicts }: DaemonB
 type Memory = Pick<DaemonBase, 'directory' | 'log'> &
   Readonly<{ health: CheckpointHealth; onFresh(): void; keepsPorts: boolean }>
 
-/** The source of all objects. With a run directory it keeps them for a restart without an API server. */
+/**
+ * Wraps the informers in a source that checkpoints objects to the run directory, if there is one, so that the speaker
+ * can restart without an API server.
+ */
 async function openMemory(kube: KubeSource, memory: Memory): Promise<ObjectSource> {
   const { directory, log, health, onFresh, keepsPorts } = memory
   const place = directory.usable ? directory.path : null
@@ -224,7 +241,10 @@ async function openMemory(kube: KubeSource, memory: Memory): Promise<ObjectSourc
   })
 }
 
-/** Sends one request with a short timeout: this node announces nothing meanwhile. */
+/**
+ * Reads the last known good configuration, or returns null on failure. It sends one request with a short timeout,
+ * because this node announces nothing in the meantime.
+ */
 async function recall({ log, ...place }: Place & { log: Log }): Promise<string | null> {
   try {
     return await readKept(place, RECALL_MS)
@@ -236,9 +256,9 @@ async function recall({ log, ...place }: Place & { log: Log }): Promise<string |
 }
 
 /**
- * All objects that decide what this node announces. Any Service may become a LoadBalancer, so this includes the slices
- * of all Services, though the speaker keeps next to nothing of them (catalog.ts). Headless Services have no address to
- * announce.
+ * Returns the resources that determine what this node announces. Any Service may become a LoadBalancer, so the
+ * EndpointSlices of all Services are watched, although the speaker caches very little of them (catalog.ts). Headless
+ * Services are excluded because they have no address to announce.
  */
 function wantedIn(namespace: string): readonly WatchedResource[] {
   const slices = 'kubernetes.io/service-name,!service.kubernetes.io/headless'
@@ -251,7 +271,7 @@ function wantedIn(namespace: string): readonly WatchedResource[] {
   ]
 }
 
-/** Types of tmpfs and ramfs in statfs(2). */
+/** Filesystem types of tmpfs and ramfs in statfs(2). */
 const MEMORY_TYPES: ReadonlySet<number> = new Set([0x0102_1994, 0x8584_58f6])
 
 async function isMemory(path: string): Promise<boolean> {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The components of a running speaker, as passed to the code that reports their state. */
+/** Defines the components of a running speaker, as passed to the code that reports their state. */
 import type { Responder } from '../../l2/responder.ts'
 import type { NamePattern } from '../../l2/scan.ts'
 import type { Links } from '../../lib/net.ts'
@@ -18,9 +18,9 @@ export type Reported = Readonly<{
   membership: OpenMembership | null
   routing: Peering
   conflicts: Conflicts
-  /** Null if connection forwarding is disabled. */
+  /** Connection forwarding, or null if it is disabled. */
   connections: OpenConnections | null
-  /** Resolves which hosts on the local links answer for an address. */
+  /** Resolves which hosts on the local links reply to ARP/NDP for an address. */
   stations: Stations
   look: SecondLook
   links: Links

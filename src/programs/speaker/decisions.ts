@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The last decision for each Service on this node. The log gets only changes; documents and metrics read all. */
+/**
+ * Records this node's latest announcement decision for each Service. Only changes are logged; the admin API and the
+ * metrics read all decisions.
+ */
 import type { Log } from '../../lib/log.ts'
 import { protocolOf } from '../../lib/neighbors.ts'
 import type { SilenceReason } from '../../plan/silence.ts'
 
-/** A decision for one protocol. */
+/** The planner's result for one Service and one protocol. */
 type Outcome =
   | Readonly<{ announce: true; ips: readonly string[] }>
   | Readonly<{ announce: false; reason: SilenceReason; message: string; ahead?: string | null | undefined }>
@@ -12,7 +15,10 @@ type Outcome =
 export const PROTOCOLS = ['layer2', 'bgp'] as const
 export type Protocol = (typeof PROTOCOLS)[number]
 
-/** If nothing is announced, `ips` is empty, `why` has the reason, and `ahead` is a node that comes before this one. */
+/**
+ * Whether this node announces a Service over one protocol. If it does not, `ips` is empty, `skipReason` holds the
+ * reason, and `higherRanked` names a node that outranks this one in the election.
+ */
 export type Words = Readonly<{
   text: string
   ips: readonly string[]
@@ -20,6 +26,7 @@ export type Words = Readonly<{
   ahead?: string | undefined
 }>
 
+/** Stores the latest announcement decision per Service for one protocol, and logs each change. */
 export class Decisions {
   readonly #node: string
   readonly #protocol: Protocol
@@ -38,24 +45,26 @@ export class Decisions {
   }
 
   /**
-   * Services that this node leaves to one of these nodes. They include all that it takes over if one of them dies. `among`:
-   * the Services to look at; null: all.
+   * Yields the Services for which one of `nodes` outranks this node. They include every Service that this node takes
+   * over if one of those nodes fails. `candidates` restricts the Services to check; null checks all.
    */
   *leftTo(nodes: ReadonlySet<string>, among: readonly string[] | null): Generator<string> {
     for (const key of among ?? this.#said.keys()) if (nodes.has(this.#said.get(key)?.ahead ?? '')) yield key
   }
 
-  /** Services that this node announces. */
+  /** Returns the keys of the Services that this node announces. */
   announced(): readonly string[] {
     return [...this.#said].flatMap(([key, { ips }]) => (ips.length > 0 ? [key] : []))
   }
 
-  /** Number of decisions so far that differ from the one before. */
+  /** Number of decisions so far that differed from the previous decision for the same Service. */
   get changes(): number {
     return this.#changes
   }
 
-  /** Takes a new decision. Null: no advertisement asks for the Service to be announced by this protocol. */
+  /**
+   * Records a decision for a Service. A null input means that no advertisement of this protocol selects the Service.
+   */
   decided(key: string, outcome: Outcome | null): void {
     const before = this.#said.get(key)
     if (!before && outcome === null) return
@@ -65,7 +74,7 @@ export class Decisions {
     this.#changed(key, before, now)
   }
 
-  /** The Service was deleted. */
+  /** Records that the Service was deleted. */
   gone(key: string): void {
     const before = this.#said.get(key)
     this.#said.delete(key)
@@ -97,7 +106,10 @@ const UNASKED = {
   message: 'no advertisement of this protocol selects the Service any more',
 } as const
 
-/** `former`: the node that answered before, if it was another one. */
+/**
+ * Formats the log message for winning the Layer 2 election. `previousLeader` is the node that announced the addresses
+ * before, if that was another node.
+ */
 function leading(ips: readonly string[], former: string | undefined): string {
   const instead = former === undefined ? '' : ` in place of ${former}`
   const protocols = [...new Set(ips.map(protocolOf))].join(' and ')

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a real speaker reports, from objects to the document and the metrics. */
+/** Tests a real speaker end to end, from Kubernetes objects to admin API responses and metrics. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { core, l2, node, pool } from '../../../test/model/objects.ts'
@@ -43,9 +43,9 @@ const NO_PEERS: PeerReadings = {
   bfd: () => [],
 }
 
-test('what it announces and why not, as objects change', async () => {
+test("the speaker's admin API and metrics show announced Services and skip reasons as objects change", async () => {
   const api = new MemoryObjects()
-  // 10.20.30.1 belongs to iris2 and 10.20.30.2 to iris1, by MetalLB's election.
+  // MetalLB's election assigns 10.20.30.1 to iris2 and 10.20.30.2 to iris1.
   const services = [service('web', '10.20.30.1'), slice('web'), service('api', '10.20.30.2'), slice('api')]
   api.apply(pool('a', ['10.20.30.0/24']), l2('a'), node('iris1'), node('iris2'), ...services)
   const directory = { usable: false, path: '/run', why: 'a test' } as const
@@ -74,7 +74,7 @@ test('what it announces and why not, as objects change', async () => {
   })
   const plan = () => JSON.parse([...jsonPieces(documents.plan())].join('')).services
   const announced = () => metrics.render().match(/^metallb_speaker_announced.*/gm)
-  assert.deepEqual(plan(), [], 'before it knows anything')
+  assert.deepEqual(plan(), [], 'the plan must be empty before the initial sync')
   await speaker.start()
   const web = { service: 'default/web', protocol: 'layer2', announce: true, ips: ['10.20.30.1'] }
   const why = { reason: 'notOwner', message: 'node iris1 answers for 10.20.30.2' }

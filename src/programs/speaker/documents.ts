@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The documents of a running speaker under /api/v1/: what it announces, and why it does not announce the rest. */
+/**
+ * Implements the speaker's admin API endpoints under /api/v1/, which show what it announces and why it skips the other
+ * Services.
+ */
 import type { Fields } from '../../lib/unchecked.ts'
 import { VERSION } from '../../lib/version.ts'
 import type { Documents } from '../listeners/documents.ts'
@@ -17,6 +20,7 @@ export type DocumentSources = Readonly<{
   peers: PeerReadings
 }>
 
+/** Creates the handlers of the speaker's admin API: `state`, `plan`, `peers`, `members` and `history`. */
 export function speakerDocuments({ view, history, members, peers }: DocumentSources): Documents {
   const { node, configuration } = view
   return {
@@ -36,7 +40,7 @@ export function speakerDocuments({ view, history, members, peers }: DocumentSour
   }
 }
 
-/** The addresses for which this node answers, with their counters. */
+/** Yields the addresses for which this node replies to ARP/NDP, with their counters. */
 function* addressesOf({ counters }: SpeakerView): Generator<Fields> {
   yield* counters().addresses
 }

@@ -9,26 +9,34 @@ import { DrainReport } from './drain-report.ts'
 const LAST = 'goes on announcing what no other node can'
 const UNDRAINED = 'Layer 2 is not drained without a member list'
 
-/** Name, whether there is a member list, what the drained node still announces, and what it says of that. */
+/**
+ * Each case has a name, whether the memberlist is enabled, the Services that are still announced, and the end of the
+ * expected message.
+ */
 const CASES: [string, boolean, Readonly<Partial<Record<Protocol, readonly string[]>>>, string][] = [
-  ['nothing is left', true, {}, ' and announces nothing'],
+  ['no remaining Services', true, {}, ' and announces nothing'],
   [
-    'some is left by both protocols',
+    'remaining Services on both protocols',
     true,
     { layer2: ['a/web'], bgp: ['a/db', 'a/web'] },
     `, but ${LAST}: a/db and a/web`,
   ],
-  ['no member list, and routes are left', false, { bgp: ['a/db'] }, `, but ${LAST}: a/db`],
-  ['no member list, and Layer 2', false, { layer2: ['a/web'] }, `, but goes on announcing a/web, as ${UNDRAINED}`],
+  ['remaining BGP Services without a memberlist', false, { bgp: ['a/db'] }, `, but ${LAST}: a/db`],
   [
-    'no member list, and both protocols',
+    'remaining Layer 2 Services without a memberlist',
+    false,
+    { layer2: ['a/web'] },
+    `, but goes on announcing a/web, as ${UNDRAINED}`,
+  ],
+  [
+    'remaining Services on both protocols without a memberlist',
     false,
     { layer2: ['a/web'], bgp: ['a/db'] },
     `, but goes on announcing a/web, as ${UNDRAINED}, and what no other node can: a/db`,
   ],
 ]
 for (const [name, hasRing, left, expected] of CASES) {
-  test(`a drained node: ${name}`, () => {
+  test(`DrainStatusTracker reports a drained node with ${name}`, () => {
     const about = { node: 'n1', log: createLog('error', () => {}), membership: hasRing ? {} : null }
     const decisions = { layer2: new Decisions(about, 'layer2'), bgp: new Decisions(about, 'bgp') }
     for (const protocol of ['layer2', 'bgp'] as const)

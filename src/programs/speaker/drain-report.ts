@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Says when a drained node has handed everything over, and what it goes on announcing because no other node can.
- * `kubectl metallb drain` waits for this, and knows by the value of the annotation that it is about its own drain.
+ * Reports when a drained node has completed its handover, and which Services it keeps announcing because no other node
+ * can. `kubectl metallb drain` waits for this status, and matches it to its request by the value of the drain
+ * annotation.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Log } from '../../lib/log.ts'
@@ -9,14 +10,14 @@ import { list } from '../../model/wording.ts'
 import type { World } from '../../plan/world.ts'
 import { type Decisions, PROTOCOLS, type Protocol } from './decisions.ts'
 
-/** `membership`: null or unset if there is no member list. */
+/** Options for tracking the drain status. `membership` is null or unset if the memberlist is disabled. */
 export type DrainReportOptions = Readonly<{ node: string; log: Log; membership?: object | null }>
 
-/** The limits of `status.drain` in the ConfigurationState CRD. */
+/** Size limits of `status.drain` in the ConfigurationState CRD. */
 const MAX_LISTED_SERVICES = 100
 const MAX_ID_LENGTH = 1024
 
-/** `ConfigurationState.status.drain`. The CRD describes the fields. */
+/** The `status.drain` field of a ConfigurationState. The CRD documents the individual fields. */
 export type DrainStatus = Readonly<{
   id: string
   remaining: number
@@ -25,9 +26,10 @@ export type DrainStatus = Readonly<{
   memberlistDisabled: boolean
 }>
 
-/** A completed drain: `status` is for programs, and `message` is for logs, Events and the condition. */
+/** A completed node drain. `status` is machine-readable, and `message` is used in logs, Events and the condition. */
 export type DrainResult = Readonly<{ status: DrainStatus; message: string }>
 
+/** Derives the drain status of this node from its announcement decisions. */
 export class DrainReport {
   readonly #node: string
   readonly #log: Log
@@ -43,7 +45,10 @@ export class DrainReport {
     this.#decisions = decisions
   }
 
-  /** Call this when all Services are planned. Returns null if nothing has changed, and a null `result` once the drain has ended. */
+  /**
+   * Recomputes the drain status; call it after all Services are planned. Returns null if nothing changed, and a null
+   * `result` when the drain has ended.
+   */
   news(world: World): Readonly<{ result: DrainResult | null }> | null {
     if (world.draining || !world.drained?.has(this.#node)) {
       const hasSaid = this.#result !== null
@@ -53,7 +58,7 @@ export class DrainReport {
     }
     const why = world.model.nodes.get(this.#node)?.drain ?? ''
     const seen = [why, ...PROTOCOLS.map((protocol) => this.#decisions[protocol].changes)].join()
-    if (seen === this.#seen) return null // the Services are only looked at if one of them has changed
+    if (seen === this.#seen) return null // Skip listing the Services unless a decision has changed.
     this.#seen = seen
     const kept = this.#kept()
     const drained = `node ${this.#node} is drained${why === '' ? '' : ` (${why})`}`
@@ -76,7 +81,7 @@ export class DrainReport {
     }
   }
 
-  /** What is left, and why; '' if nothing is. */
+  /** Describes the Services that the node still announces and why. Returns '' if there are none. */
   #kept(): string {
     const [layer2, last] = this.#hasRing ? [[], PROTOCOLS] : [this.#announcedBy(['layer2']), ['bgp'] as const]
     const undrained = layer2.length > 0 ? [`${list(layer2)}, as Layer 2 is not drained without a member list`] : []

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A speaker that asks again only about the Services that a change touches has the answers of one that asks about all. */
+/**
+ * Verifies that replanning only the Services that a change affects gives the same results as replanning all Services.
+ */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -26,7 +28,10 @@ const BARE = decodeMetadata(Uint8Array.of(0x4d, 0x62, 1)) ?? assert.fail()
 const PLAIN: Metadata = { ...BARE, announces: true, networks: [NETWORK] }
 const namesUpTo = (length: number) => Array.from({ length }, (_, at) => `n${at}`)
 
-/** Each question that a part of the speaker asks after a plan. Each has its own footing, so none hides a gap of another. */
+/**
+ * The queries that speaker components run after a plan. Each gets a separate dependency index, so that one query cannot
+ * mask a missing dependency of another.
+ */
 const QUESTIONS: Readonly<Record<string, (known: Known, site: Site) => unknown>> = {
   layer2({ service: asked, endpoints }, site) {
     const plan = planL2(asked, endpoints, site)
@@ -56,7 +61,10 @@ function ipOf(last: number) {
   return { family: 'ipv4', bits: BigInt(0xc0a8_0001 + last) } as const
 }
 
-/** Plain ones, with a health check, and with Pods on few or many nodes or on none. */
+/**
+ * Builds a mix of Services: plain ones, ones with a health check, and ones with Pods on a few nodes, many nodes or
+ * none.
+ */
 function servicesAmong(names: readonly string[], count: number): Known[] {
   return Array.from({ length: count }, (_, at) => {
     const pods = [null, null, null, names.slice(at % 5, (at % 5) + 3), names.slice(2), []][at % 6]
@@ -67,7 +75,9 @@ function servicesAmong(names: readonly string[], count: number): Known[] {
   })
 }
 
-/** The speaker of n0 with one question, which follows the ring as speaker.ts does. */
+/**
+ * Simulates the speaker on n0 running one query. It replans incrementally on membership changes, as speaker.ts does.
+ */
 function follower(question: (known: Known, site: Site) => unknown, services: readonly Known[], sketch: Sketch) {
   const [footing, tally, answers] = [new Footing('n0'), new GateTally(), new Map<string, unknown>()]
   const [fixed, roster] = [world(sketch), new Roster()]
@@ -94,13 +104,16 @@ function follower(question: (known: Known, site: Site) => unknown, services: rea
   }
 }
 
-/** What a member tells, as far as it differs from the usual. */
+/** The metadata fields in which a member differs from the default, or a dead or upstream MetalLB member. */
 type State = Partial<Metadata> | 'dead' | 'metallb'
 
 const checked = (state: 'passing' | 'failing') => ({ gates: new Map([['8080/', state]] as const) })
 const turn = (at: number, waits: boolean) => ({ seniority: { turn: at, waits } })
 
-/** Few states each, so that those meet which matter together. The first one is that of the members that never change. */
+/**
+ * Groups of member states. Each group is small, so that states that interact are likely to occur together. The first
+ * state applies to the members that never change.
+ */
 const THEMES: readonly (readonly [Partial<Metadata>, ...State[]])[] = [
   [{}, {}, 'dead', { announces: false }],
   [{ mute: true }, {}, {}, 'dead', { networks: [] }, { lacking: new Set(['eth1']) }],
@@ -110,7 +123,10 @@ const THEMES: readonly (readonly [Partial<Metadata>, ...State[]])[] = [
   [{ networks: [] }, checked('passing'), checked('failing'), { drained: true }, 'dead'],
 ]
 
-/** A few players change. Advertisements select all nodes, the players, or two other players. */
+/**
+ * Generates histories in which a few nodes change state. Advertisements select all nodes, the changing nodes, or two of
+ * them other than n0.
+ */
 function histories(names: readonly string[], players: readonly string[], states: readonly State[]) {
   const state = fc.constantFrom(...states)
   const change = fc.tuple(fc.constantFrom(...players), state)
@@ -123,7 +139,7 @@ function histories(names: readonly string[], players: readonly string[], states:
   })
 }
 
-/** Our own node is always among the speakers. */
+/** Converts member states to memberlist members. The local node n0 is always alive. */
 function membersOf(states: ReadonlyMap<string, State>): RingMember[] {
   return [...states].flatMap(([name, state]): RingMember[] => {
     if (typeof state !== 'string')
@@ -136,8 +152,8 @@ function membersOf(states: ReadonlyMap<string, State>): RingMember[] {
 for (const [name, question] of Object.entries(QUESTIONS)) {
   const needsRoutes = name === 'bgp' || name === 'reports'
 
-  test(`${name}: after any changes of the ring, the answers that were kept are those of a new speaker`, () => {
-    // The search has its short cut above 64 nodes, where it looks for eight that come before its own.
+  test(`PlanDependencyIndex gives the same results as a full replan after any membership changes (query: ${name})`, () => {
+    // Connection forwarding has a shortcut above 64 nodes, which looks for eight nodes that outrank the local one.
     const [names, players] = name === 'search' ? [namesUpTo(78), namesUpTo(13)] : [namesUpTo(23), namesUpTo(6)]
     const services = servicesAmong(names, 18)
     for (const theme of THEMES) {
@@ -158,7 +174,7 @@ for (const [name, question] of Object.entries(QUESTIONS)) {
     }
   })
 
-  test(`${name}: a speaker among 200 that goes and comes touches few Services`, () => {
+  test(`PlanDependencyIndex replans few Services when one of 200 speakers leaves and rejoins (query: ${name})`, () => {
     const names = namesUpTo(200)
     const services = servicesAmong(names, 300).filter(({ endpoints }) => endpoints.length === 1)
     const ads = needsRoutes ? { bgp: [bgpAd(names)], peers: [peer('router', names)] } : { l2: [l2Ad(names)] }
@@ -166,11 +182,11 @@ for (const [name, question] of Object.entries(QUESTIONS)) {
     const all = names.map((one) => ({ name: one, metadata: PLAIN }))
     const [first, ...later] = [all, all.toSpliced(1, 1), all].map((members) => follow(members).asked)
     assert.equal(first, services.length)
-    for (const asked of later) assert.ok(asked < services.length / 8, `${asked} Services`)
+    for (const asked of later) assert.ok(asked < services.length / 8, `${asked} Services were replanned`)
   })
 }
 
-test('a node that is being deleted sends its routes again when the only other node loses its sessions', () => {
+test('a node that is being deleted advertises its routes again when the only other node loses its BGP sessions', () => {
   const names = namesUpTo(20)
   const nodes = names.map((one) => ({ ...node(one), leaving: one === 'n0' ? ('deleted' as const) : null }))
   const sketch = { nodes, bgp: [bgpAd(['n0', 'n1'])], peers: [peer('router', names)] }

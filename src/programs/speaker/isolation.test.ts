@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Namespace isolation as a property, as in controller/isolation.test.ts. Every string of another namespace contains MARK. No
- * event that a speaker writes about a tenant's Service may contain it, and no reason for the condition `metallb.io/Announced`.
+ * Property test for namespace isolation, like controller/isolation.test.ts. Every string from the other namespace
+ * contains MARK. It must not appear in any Event that a speaker writes about a tenant's Service, or in any reason of
+ * the `metallb.io/Announced` condition.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -27,7 +28,10 @@ const FOREIGN_ONLY = { serviceSelectors: [{ matchLabels: { [`${MARK}-label`]: `$
 
 type Step = (api: MemoryObjects) => void
 
-/** `prefix` is a part of each string of the Service, except for the sharing key `agreed`, which both namespaces know. */
+/**
+ * Generates steps that create or delete Services. Every string of a Service contains `prefix`, except for the sharing
+ * key `agreed`, which both namespaces use.
+ */
 function generateServiceSteps(namespace: string, prefix: string): fc.Arbitrary<Step> {
   const choices = fc.record({
     name: fc.constantFrom(`${prefix}-a`, `${prefix}-b`),
@@ -75,7 +79,10 @@ const steps = fc.oneof(
   },
 )
 
-/** Returns the events and the reasons of all namespaces. After each step, another host claims every address. */
+/**
+ * Runs the steps and returns the Events and skip reasons of all namespaces. After each step, an external host claims
+ * every address.
+ */
 async function playHistory(history: readonly Step[]) {
   const api = new MemoryObjects()
   api.apply(pool('open', ['192.0.2.0/24']), node(NODE), l2('lan'))
@@ -129,7 +136,7 @@ async function playHistory(history: readonly Step[]) {
   return { events, silences }
 }
 
-test("Speaker: no event or reason about a tenant's Service contains a string of another namespace", async () => {
+test("Speaker never leaks a string from another namespace into an Event or skip reason of a tenant's Service", async () => {
   const seen = new Set<string>()
   const property = fc.asyncProperty(fc.array(steps, { minLength: 20, maxLength: 30 }), async (history) => {
     const { events, silences } = await playHistory(history)

@@ -23,9 +23,9 @@ type Case = Readonly<{
   title: string
   from: LifecycleState
   event: LifecycleEvent
-  /** The fields that are expected to change. Unset: none. */
+  /** The state fields that are expected to change. Defaults to none. */
   changes?: Partial<LifecycleState>
-  /** Unset: none. */
+  /** The expected effects. Defaults to none. */
   effects?: readonly LifecycleEffect[]
 }>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb speaker`: builds the parts from top to bottom. Each part gets those before it. */
+/** Entry point of `metallb speaker`. It creates the components in dependency order and wires them together. */
 import type { NamePattern } from '../../l2/scan.ts'
 import { bootMs, systemClock as clock } from '../../lib/clock.ts'
 import { Fault } from '../../lib/fault.ts'
@@ -40,7 +40,10 @@ import { isUnheard } from './routers/first-sessions.ts'
 import { openPeering, peeringFlags } from './routers/open-peering.ts'
 import { Speaker } from './speaker.ts'
 
-/** Runs until SIGTERM or SIGINT, then withdraws all announcements. Throws Fault for a wrong flag, or if the port of the memberlist is in use. */
+/**
+ * Runs the speaker until SIGTERM or SIGINT, then withdraws all announcements. Throws OperationalError if a flag is
+ * invalid or the memberlist port is in use.
+ */
 export async function main(flags: SpeakerFlags, warnings: readonly string[]): Promise<void> {
   if (flags['node-name'] === '')
     throw new Fault({ code: 'noNodeName' }, 'the speaker has to know its Node: give --node-name or METALLB_NODE_NAME')
@@ -61,7 +64,7 @@ export async function main(flags: SpeakerFlags, warnings: readonly string[]): Pr
   await daemon.close()
 }
 
-/** Lets people, Prometheus and the kubelet see these parts. */
+/** Registers the readiness conditions, metrics and admin API endpoints of the speaker's components. */
 function show(parts: Reported, { api }: SpeakerEnvironment, { readiness, metrics, history, shown }: DaemonBase): void {
   const { speaker, membership, routing } = parts
   readiness.ask('configuration', () => lackOf(speaker))
@@ -84,7 +87,10 @@ function show(parts: Reported, { api }: SpeakerEnvironment, { readiness, metrics
   Object.assign(shown, { documents, orders, api })
 }
 
-/** Announces, and withdraws at the end. The stop may come while the start waits for the API server. */
+/**
+ * Returns a task that announces on start and withdraws on stop. It may be stopped while the start is still waiting for
+ * the API server.
+ */
 function announcing(
   { speaker, look, connections }: Reported,
   reporting: Startable | undefined,
@@ -93,7 +99,7 @@ function announcing(
   let isStopping = false
   const start = async () => {
     await speaker.start()
-    if (isStopping) return // the stop ended the wait for objects
+    if (isStopping) return // The stop interrupted the initial sync.
     look.start()
     if (reporting) supervise('reporting', reporting.start())
     readiness.met('objects')
@@ -105,7 +111,7 @@ function announcing(
   const stop = async () => {
     isStopping = true
     look.stop()
-    await reporting?.stop() // otherwise each restart would cause events
+    await reporting?.stop() // Stop reporting first, or every restart would emit Events.
     await (connections ? connections.stop(() => speaker.stop()) : speaker.stop())
   }
   return { start, stop }
@@ -122,7 +128,7 @@ async function openEnvironment(flags: SpeakerFlags, daemon: DaemonBase): Promise
 type Settings = Readonly<{ excludeInterfaces: readonly NamePattern[]; config: RingConfig | null }>
 type Configured = SpeakerEnvironment & Settings
 
-/** Reads the files that a speaker needs besides its credentials. */
+/** Reads the speaker's configuration files: the excluded interfaces and the memberlist settings. */
 async function readSettings(flags: SpeakerFlags, log: Log): Promise<Settings> {
   const excludeInterfaces = await readExcludedInterfaces()
   const cpuLimitMillicores = readCpuLimitMillicores()
@@ -183,16 +189,18 @@ async function openParts(flags: SpeakerFlags, environment: Configured, log: Log)
   probeSources.follow(speaker)
   const { stations, questions } = openStations({ ...common, view: speaker.view, membership })
   const look = openLook({ speaker, membership, questions, stations, links, clock, log })
-  // The kernel knows the Nodes that the ring looks for, before anybody has asked for them.
+  // The kernel's neighbor table already has the MACs of the Nodes that the join loop contacts, before any probe has
+  // resolved them.
   const isSought = (mac: string) => membership?.ring.absent().some((ip) => macOf(ip) === mac) ?? false
   conflicts.leaveUnsaid((mac) => stations.isNoStranger(mac) || isSought(mac))
   return { speaker, responder, membership, routing, conflicts, connections, stations, look, links, excludeInterfaces }
 }
 
 /**
- * What the configuration lacks, or null. A speaker that never had a valid configuration announces nothing and is not
- * ready: a rollout that would silence every node then ends at the first one. Later the speaker stays ready, since an
- * invalid change leaves the last valid configuration in use.
+ * Returns why the configuration keeps the speaker from being ready, or null. A speaker that never had a valid
+ * configuration announces nothing and is not ready, so a rollout that would stop announcements on every node halts at
+ * the first one. After that the speaker stays ready, because an invalid change leaves the last valid configuration in
+ * use.
  */
 function lackOf({ obstacle }: Speaker): string | null {
   if (obstacle === null) return null

@@ -52,7 +52,7 @@ const VIEW: SpeakerView = {
   }),
 }
 
-test('metrics: what this node announces and what it answered', () => {
+test('registerSpeakerMetrics exports the announced addresses and the ARP/NDP counters', () => {
   const metrics = new Metrics()
   registerSpeakerMetrics(metrics, VIEW)
   assert.deepEqual(metrics.render().match(/^metallb_(speaker|layer2_[crgs]).*/gm), [
@@ -70,7 +70,7 @@ test('metrics: what this node announces and what it answered', () => {
   assert.match(metrics.render(), /^metallb_layer2_dropped_total\{protocol="ndp",reason="hopLimit"\} 3$/m)
 })
 
-test('the ring: members that live, and speakers that are missing', () => {
+test('the memberlist metrics count live and missing speakers, and report a BFD-only member as missing', () => {
   const member = { address: '192.0.2.1', port: 7946, meta: new Uint8Array(), incarnation: 1, sinceMs: 0 }
   const states = { iris1: 'alive', iris2: 'suspect', iris3: 'dead', iris4: 'left' } as const
   const members = Object.entries(states).map(([name, state]) => ({ ...member, name, state }))
@@ -141,12 +141,12 @@ const DOCUMENTS: [DocumentName, object][] = [
   ['peers', { node: 'iris1', peers: [], bfd: [], routes: [], held: [] }],
 ]
 for (const [name, expected] of DOCUMENTS) {
-  test(`documents: ${name}`, () => {
+  test(`the speaker's admin API returns the expected JSON for the ${name} endpoint`, () => {
     assert.deepEqual(JSON.parse([...jsonPieces(documents[name]())].join('')), expected)
   })
 }
 
-test('documents: state', () => {
+test("the speaker's admin API returns the version, addresses and conflicts for the state endpoint", () => {
   const { version, ...state } = JSON.parse([...jsonPieces(documents.state())].join(''))
   assert.match(version, /^\d/)
   assert.deepEqual(state, {
@@ -159,7 +159,7 @@ test('documents: state', () => {
   })
 })
 
-test('what the second look has heard: the numbers by result, and each address with trouble', () => {
+test('the L2 probe metrics export the address counts by result and one series per failed address', () => {
   const metrics = new Metrics()
   const flaws = new Map([['192.0.2.1', { code: 'addressDark', sentence: '' } as const]])
   const progress = { seen: 3, wrong: 1, unchecked: 2, inside: 0 }
@@ -179,7 +179,7 @@ test('what the second look has heard: the numbers by result, and each address wi
   )
 })
 
-test('connections: those that were found, the packets by result, and whether the program writes', () => {
+test('the connection forwarding metrics export the forwarded connections, packets by result and agent status', () => {
   const metrics = new Metrics()
   const counters = { found: 12, passed: 90, limited: 5, blocked: 1 }
   let fault: string | null = null

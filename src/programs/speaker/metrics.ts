@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The speaker's own metrics, with MetalLB's names: what this node announces, and what it answered. */
+/** Defines the speaker's Prometheus metrics, under MetalLB's names: announced addresses and ARP/NDP activity. */
 import type { Sample } from '../../lib/metric.ts'
 import type { Metrics } from '../../lib/metrics.ts'
 import type { OpenConnections } from './connections/open-connections.ts'
@@ -9,7 +9,7 @@ import type { Ring } from './ring/ring.ts'
 import { isLive } from './ring/ring-search.ts'
 import type { SpeakerView } from './speaker-view.ts'
 
-/** Registers the metrics. All values are read at scrape time. */
+/** Registers the speaker's announcement and Layer 2 metrics. All values are read at scrape time. */
 export function registerSpeakerMetrics(metrics: Metrics, view: SpeakerView): void {
   metrics
     .gauge('metallb_speaker_announced', 'Always 1; the labels say what this node announces.', [
@@ -25,9 +25,11 @@ export function registerSpeakerMetrics(metrics: Metrics, view: SpeakerView): voi
   registerLayer2Metrics(metrics, view)
 }
 
-/** Registers who is in the member list and who should be, from which an alert sees that a speaker is cut off. */
+/**
+ * Registers gauges for the live and the missing memberlist members. An alert uses them to detect a partitioned speaker.
+ */
 export function registerRingMetrics(metrics: Metrics, node: string, ring: Pick<Ring, 'members' | 'absent'>): void {
-  // A member that only answers the watch keeps its addresses, but no news passes.
+  // A member that is reachable only over BFD keeps its addresses but exchanges no gossip, so it is reported as missing.
   const live = () => ring.members().filter(isLive)
   const torn = () => live().filter(({ detour }) => detour?.way === 'watch').length
   metrics
@@ -38,7 +40,7 @@ export function registerRingMetrics(metrics: Metrics, node: string, ring: Pick<R
     .readFrom(() => [[{ node }, ring.absent().length + torn()]])
 }
 
-/** Registers what this speaker hears when it asks the links for announced addresses. */
+/** Registers gauges for the results of this speaker's ARP/NDP probes of announced addresses. */
 export function registerLookMetrics(metrics: Metrics, look: Pick<SecondLook, 'report'>): void {
   metrics
     .gauge('metallb_layer2_checked_addresses', 'Addresses that this speaker asks the link for, by result.', ['result'])
@@ -48,7 +50,7 @@ export function registerLookMetrics(metrics: Metrics, look: Pick<SecondLook, 're
     .readFrom(() => [...look.report().flaws].map(([ip, { code }]) => [{ ip, code }, 1]))
 }
 
-/** Registers what the rules of the program `connections` have counted on this node. */
+/** Registers the metrics of the connection forwarding agent and the counters of its rules on this node. */
 export function registerConnectionMetrics(metrics: Metrics, { read }: Pick<OpenConnections, 'read'>): void {
   metrics
     .gauge('metallb_connections_program_up', 'Whether the program connections writes the rules of this node.', [])

@@ -1,32 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * One connected UDP socket for each issuer of permits. Datagrams that wait for ARP or NDP fill the send buffer of their socket, so
- * with a shared socket an unreachable issuer would delay the requests to all others. The kernel also drops datagrams from other
- * senders, so that an issuer cannot flood the receive buffer of another one.
+ * Keeps one connected UDP socket per issuer of announce leases. Datagrams that wait for ARP or NDP resolution fill the
+ * send buffer of their socket, so with a shared socket an unreachable issuer would delay the requests to all others. On
+ * a connected socket the kernel also drops datagrams from other senders, so one issuer cannot flood the receive buffer
+ * used for another.
  */
 import { createSocket, type Socket } from 'node:dgram'
 import type { Clock } from '../../lib/clock.ts'
 import { formatIp, type Ip } from '../../lib/ip.ts'
 import type { Log } from '../../lib/log.ts'
 
-/** A socket is closed if it has sent nothing, or received nothing, for this time. Its successor picks its source address anew. */
+/**
+ * A socket is closed after sending nothing, or receiving nothing, for this long. Its replacement selects the source
+ * address again.
+ */
 const IDLE_MS = 5000
 
 export type PermitSocketsOptions = Readonly<{ port: number; clock: Clock; log: Log; onAnswer(answer: Buffer): void }>
 
-/** `pending` has the requests that wait for the socket to connect, and is null afterwards. */
+/** The socket for one issuer. `pending` queues requests until the socket is connected, and is null afterwards. */
 type Connection = { readonly socket: Socket; pending: Buffer[] | null; sentMs: number; receivedMs: number }
 
+/** Manages the UDP sockets over which a speaker requests announce leases, one per issuer. */
 export class PermitSockets {
   readonly #options: PermitSocketsOptions
-  /** By the address of the issuer. */
+  /** Connections by issuer address. */
   readonly #connections = new Map<string, Connection>()
 
   constructor(options: PermitSocketsOptions) {
     this.#options = options
   }
 
-  /** Sends a request, which may be lost. The sockets do not keep the process alive. */
+  /** Sends a lease request over UDP, without a delivery guarantee. The sockets do not keep the process alive. */
   send(request: Buffer, to: Ip): void {
     const address = formatIp(to)
     const connection = this.#connections.get(address) ?? this.#connect(to)
@@ -54,7 +59,8 @@ export class PermitSockets {
       connection.receivedMs = clock.monotonicMs()
       onAnswer(answer)
     })
-    // Errors are common while a fleet controller restarts. A permit that expires is logged.
+    // Errors are common while a fleet controller restarts, so they are logged at debug level. An expired lease is
+    // logged separately.
     socket.on('error', ({ message }) => {
       log.debug?.(`permits cannot be requested from ${address}`, { error: message })
       this.#close(address, connection)

@@ -46,7 +46,7 @@ function open({ annotation = 'required', trustsAnnotations = false } = {}) {
   return { clock, scene, permits, first }
 }
 
-test('Permits: an issuer that a tenant names gets no request, and its signature grants nothing', async () => {
+test('AnnounceLeaseClient sends no request to an issuer named by a tenant, and rejects its signature', async () => {
   const { clock, scene, permits } = open({ annotation: FORGED })
   assert.equal(permits.apply(createIssuerEvent(FORGED, 'default')), false)
   await clock.advance(2000)
@@ -54,20 +54,20 @@ test('Permits: an issuer that a tenant names gets no request, and its signature 
   assert.deepEqual([[...scene.addresses], permits.has(SHOP)], [['10.0.0.1'], false])
 })
 
-test('Permits: without the ConfigMap nobody is asked', async () => {
+test('AnnounceLeaseClient stops sending requests when the issuer ConfigMap is deleted', async () => {
   const { clock, scene, permits } = open({ annotation: FORGED })
   permits.apply({ ...createIssuerEvent(textOf(OURS)), type: 'deleted' })
   await clock.advance(3000)
   assert.equal(scene.questions.length, 1)
 })
 
-test('Permits: with --manifests the annotation names the issuer', () => {
+test('AnnounceLeaseClient reads the issuer from the Service annotation with --manifests', () => {
   const { scene, permits, first } = open({ annotation: FORGED, trustsAnnotations: true })
   permits.take(permitAnswer(first, 5000, OTHER.privateKey))
   assert.deepEqual([[...scene.addresses], permits.has(SHOP)], [['10.0.0.2'], true])
 })
 
-test('a permit counts from the question, and ends without any message', async () => {
+test('AnnounceLeaseClient measures a lease from the time of the request and expires it without a message', async () => {
   const { clock, scene, permits, first } = open()
   assert.equal(serviceAskedFor(first), SHOP)
   assert.equal(permits.has(SHOP), false)
@@ -79,7 +79,7 @@ test('a permit counts from the question, and ends without any message', async ()
   assert.deepEqual(scene.changes, [true, false])
 })
 
-test('the time in which the machine slept counts', async () => {
+test('AnnounceLeaseClient counts the time in which the machine was suspended against a lease', async () => {
   const { clock, scene, permits, first } = open()
   permits.take(permitAnswer(first, SURE_MS, OURS.privateKey))
   scene.sleptMs = SURE_MS
@@ -87,7 +87,7 @@ test('the time in which the machine slept counts', async () => {
   assert.deepEqual(scene.changes, [true, false])
 })
 
-test('Permits: a new leader that knows nothing yet takes no permit away, and then renews it', async () => {
+test('AnnounceLeaseClient keeps a lease while a new fleet leader grants nothing yet, and then renews it', async () => {
   const { clock, scene, permits, first } = open()
   permits.take(permitAnswer(first, 5000, OURS.privateKey))
   permits.apply(createIssuerEvent(textOf(OTHER)))
@@ -99,7 +99,7 @@ test('Permits: a new leader that knows nothing yet takes no permit away, and the
   assert.deepEqual(scene.changes, [true])
 })
 
-test('no permit is longer than a Lease allows', async () => {
+test('AnnounceLeaseClient caps an announce lease at the renew deadline of the Kubernetes Lease', async () => {
   const { clock, scene, permits, first } = open()
   permits.take(permitAnswer(first, 3_600_000, OURS.privateKey))
   await clock.advance(SURE_MS)
@@ -107,24 +107,25 @@ test('no permit is longer than a Lease allows', async () => {
 })
 
 const FORGERIES: Readonly<Record<string, (question: Buffer) => Buffer>> = {
-  'another key': (question) => permitAnswer(question, 5000, OTHER.privateKey),
-  'another Service': (question) => permitAnswer(Buffer.from(question).fill('x', 20, 21), 5000, OURS.privateKey),
-  'more time than was signed': (question) => permitAnswer(question, 0, OURS.privateKey).fill(1, 18, 19),
-  'an answer to an old question': (question) =>
+  'a response signed with another key': (question) => permitAnswer(question, 5000, OTHER.privateKey),
+  'a response for another Service': (question) =>
+    permitAnswer(Buffer.from(question).fill('x', 20, 21), 5000, OURS.privateKey),
+  'a response with a tampered duration': (question) => permitAnswer(question, 0, OURS.privateKey).fill(1, 18, 19),
+  'a response to an old request': (question) =>
     permitAnswer(Buffer.from(question).fill(0, 0, 16), 5000, OURS.privateKey),
-  'half an answer': (question) => permitAnswer(question, 5000, OURS.privateKey).subarray(0, 40),
+  'a truncated response': (question) => permitAnswer(question, 5000, OURS.privateKey).subarray(0, 40),
   noise: (question) => Buffer.concat([question.subarray(0, 16), randomBytes(68)]),
   nothing: () => Buffer.alloc(0),
 }
 for (const [name, forge] of Object.entries(FORGERIES)) {
-  test(`no permit: ${name}`, () => {
+  test(`AnnounceLeaseClient grants no lease for an invalid response: ${name}`, () => {
     const { permits, first } = open()
     permits.take(forge(first))
     assert.equal(permits.has(SHOP), false)
   })
 }
 
-test('a ConfigMap that names nobody causes no question, and a Service without the annotation no timer', async () => {
+test('AnnounceLeaseClient sends no request for an invalid issuer, and stops its timer when no Service needs a lease', async () => {
   const { clock, scene, permits } = open()
   for (const text of ['none', '10.0.0.1', `example.com ${'A'.repeat(43)}`]) {
     assert.equal(parseIssuer(text), null)
@@ -145,7 +146,7 @@ test('getPermitAnnotation ignores the annotation of a Service without an address
 })
 
 for (const namespaces of [1, 3, 150]) {
-  test(`Permits: forged annotations in ${namespaces} namespaces stay within the limit and starve no other Service`, async () => {
+  test(`AnnounceLeaseClient rate-limits forged annotations in ${namespaces} namespaces without starving other Services`, async () => {
     const clock = new SimClock()
     const startMs = clock.monotonicMs()
     const sent: string[] = []
@@ -154,7 +155,7 @@ for (const namespaces of [1, 3, 150]) {
       trustsAnnotations: false,
       send(question) {
         const service = serviceAskedFor(question) ?? ''
-        // The issuer's receive buffer takes only the first ten requests of each later burst.
+        // The issuer's receive buffer holds only the first ten requests of each later burst.
         const isDropped = sent.push(service) > 10 && clock.monotonicMs() > startMs
         if (isDropped || service !== SHOP) return
         queueMicrotask(() => permits.take(permitAnswer(question, 3000, OURS.privateKey)))

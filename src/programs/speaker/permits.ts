@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Which Services of strict GlobalServices this node may announce now. The speaker asks the fleet controller once a second
- * (fleet/permit.ts), and a permit ends by the speaker's own clock. So a cluster stops although nobody can tell it to.
+ * Client for announce leases (permits), which determine the Services of single-active (`strict`) GlobalServices that
+ * this node may announce. The speaker renews each lease with the fleet controller once a second (fleet/permit.ts).
+ * Leases expire by the speaker's local clock, so a partitioned cluster stops announcing without receiving any message.
  *
- * The issuer is named by a ConfigMap in our namespace. A tenant can set the annotation `permits`, but that only causes requests
- * to our own fleet controller, and each namespace has a limit of them.
+ * A ConfigMap in the MetalLB namespace names the issuer. A tenant can set the `permits` annotation, but that only
+ * causes requests to the local fleet controller, and these are rate-limited per namespace.
  */
 import { randomBytes } from 'node:crypto'
 import { type Issuer, NONCE_BYTES, PERMIT_PORT, parseIssuer, permitQuestion, permittedMs } from '../../fleet/permit.ts'
@@ -16,19 +17,24 @@ import type { ObjectEvent } from '../../lib/object.ts'
 import { readIssuer } from '../daemon/permit-issuer.ts'
 import { PermitSockets } from './permit-sockets.ts'
 
-/** Sends a question to the fleet controller at `to`. Its answers go to `Permits.take`. */
+/**
+ * Sends a lease request to the fleet controller at `to`. Pass the responses to `AnnounceLeaseClient.handleResponse`.
+ */
 type Send = (question: Buffer, to: Ip) => void
 
 type PermitsOptions = Readonly<{
-  /** Our namespace. */
+  /** Namespace in which MetalLB runs. */
   namespace: string
-  /** With --manifests, the annotation of each Service names its issuer: whoever writes the files writes our namespace too. */
+  /**
+   * Whether each Service's annotation names its issuer. This is safe with --manifests, where the author of the files
+   * also controls the MetalLB namespace.
+   */
   trustsAnnotations: boolean
   send: Send
-  /** Called once a second. Returns the number of sockets that are still open. */
+  /** Closes idle sockets and returns the number that remain open. It is called once a second. */
   closeIdle?(): number
   clock: Clock
-  /** Milliseconds on a clock that also runs while the machine sleeps. */
+  /** Returns milliseconds on a monotonic clock that keeps running while the machine is suspended. */
   bootMs(): number
   log: Log
 }>
@@ -37,30 +43,40 @@ type Permit = {
   annotation: string
   untilMs: number
   isValid: boolean
-  /** When the last request was sent, and when the last one was sent that got a signed answer. */
+  /** Send times of the latest request, and of the latest request that received a signed response. */
   askedMs: number
   answeredMs: number
 }
 type Question = Readonly<{ service: string; question: Buffer; issuer: Issuer; sentMs: number }>
 
 const ASK_MS = 1000
-/** A later answer does not count. */
+/** Responses that arrive later than this are ignored. */
 const PATIENCE_MS = 3000
-/** Per namespace and second. The fleet controller accepts fewer strict GlobalServices than this from one namespace. */
+/**
+ * Maximum number of announce lease requests per namespace and second. The fleet controller accepts fewer single-active
+ * GlobalServices than this from one namespace.
+ */
 export const MAX_REQUESTS_PER_NAMESPACE = 64
-/** A Service that got a signed answer within this time is asked for before the others. It outlasts a change of the leader. */
+/**
+ * Services that received a signed response within this time are renewed first. The window outlasts a change of the
+ * fleet controller's leader.
+ */
 const PRIORITY_MS = 60_000
 const NEVER_MS = Number.MIN_SAFE_INTEGER
 
+/**
+ * Requests and renews the time-limited leases that allow this node to announce Services of single-active
+ * GlobalServices.
+ */
 export class Permits {
   readonly #options: PermitsOptions
-  /** By Service, `namespace/name`. */
+  /** Leases by Service key (`namespace/name`). */
   readonly #permits = new Map<string, Permit>()
-  /** By nonce. */
+  /** Outstanding requests by nonce. */
   readonly #open = new Map<string, Question>()
-  /** The requests since the last tick. */
+  /** Per-namespace count of the requests sent since the last tick. */
   readonly #requests = new TenantQuota(MAX_REQUESTS_PER_NAMESPACE)
-  /** From the ConfigMap; null if there is none. */
+  /** The issuer named by the ConfigMap, or null if there is none. */
   #issuer: Issuer | null = null
   #timer: Timer | null = null
   #listener: (service: string) => void = () => {}
@@ -69,26 +85,32 @@ export class Permits {
     this.#options = options
   }
 
-  /** Whether this node may announce the Service now. */
+  /** Returns whether this node holds a valid announce lease for the Service. */
   has(service: string): boolean {
     return this.#permits.get(service)?.isValid ?? false
   }
 
-  /** The listener hears of each Service whose permit begins or ends. */
+  /** Sets the listener that is called with a Service's key when its lease is granted or expires. */
   onChange(listener: (service: string) => void): void {
     this.#listener = listener
   }
 
-  /** Takes an event about any object. Returns whether it is about the ConfigMap that names the issuer. */
+  /**
+   * Updates the issuer from a watch event. Returns true if the event is about the issuer ConfigMap, and false for any
+   * other object.
+   */
   apply(event: ObjectEvent): boolean {
     const text = readIssuer(event, this.#options.namespace)
     if (text === null) return false
-    // What the former leader of the fleet controllers has permitted stays valid. The next tick asks the new one.
+    // Leases granted by the previous fleet controller leader stay valid. The next tick renews them with the new leader.
     this.#issuer = parseIssuer(text)
     return true
   }
 
-  /** `annotation` is the value of `fleet.metallb.io/permits`; undefined: the Service needs no permit, or is gone. */
+  /**
+   * Starts or stops requesting leases for a Service. `annotation` is the value of `fleet.metallb.io/permits`, or
+   * undefined if the Service needs no lease or was deleted.
+   */
   follow(service: string, annotation: string | undefined): void {
     if (annotation === undefined) return void this.#permits.delete(service)
     const known = this.#permits.get(service)
@@ -102,13 +124,15 @@ export class Permits {
     this.#timer ??= this.#options.clock.after(ASK_MS, () => this.#tick())
   }
 
-  /** Takes a datagram from anybody. */
+  /**
+   * Handles an untrusted datagram, and extends a lease if it is a correctly signed response to an outstanding request.
+   */
   take(answer: Buffer): void {
     const nonce = answer.toString('hex', 0, NONCE_BYTES)
     const asked = this.#open.get(nonce)
     const permit = asked && this.#permits.get(asked.service)
     if (!permit) return
-    this.#open.delete(nonce) // each question costs one signature at most
+    this.#open.delete(nonce) // This limits each request to one signature verification.
     const ms = permittedMs(asked.question, answer, asked.issuer.key)
     if (ms === null) return
     permit.answeredMs = asked.sentMs
@@ -128,7 +152,8 @@ export class Permits {
     for (const [nonce, { sentMs }] of this.#open) if (nowMs - sentMs > PATIENCE_MS) this.#open.delete(nonce)
     this.#requests.reset()
     for (const [service, permit] of this.#permits) this.#judge(service, permit)
-    // Requests at the end of a burst are the first to be dropped, so those that the issuer is known to answer go first.
+    // Requests at the end of a burst are dropped first, so the Services that the issuer is known to respond to are sent
+    // first.
     const longestWaiting = [...this.#permits].toSorted(([, a], [, b]) => a.askedMs - b.askedMs)
     const { answered = [], unanswered = [] } = Object.groupBy(longestWaiting, ([, { answeredMs }]) =>
       nowMs - answeredMs < PRIORITY_MS ? 'answered' : 'unanswered',
@@ -160,7 +185,10 @@ export class Permits {
   }
 }
 
-/** Permits that ask by UDP. A socket is opened for the first question, and does not keep the process alive. */
+/**
+ * Creates an announce lease client that sends its requests over UDP. Sockets are opened on first use and do not keep
+ * the process alive.
+ */
 export function openPermits(options: Omit<PermitsOptions, 'send' | 'closeIdle'>): Permits {
   const sockets = new PermitSockets({ ...options, port: PERMIT_PORT, onAnswer: (answer) => permits.take(answer) })
   const permits: Permits = new Permits({

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The two hooks by which an optional data plane, such as connection forwarding, takes part in planning. */
+/**
+ * Defines the two hooks through which an optional data plane, such as connection forwarding, takes part in planning.
+ */
 import type { Site, World } from '../../plan/world.ts'
 import type { Known } from './catalog.ts'
 import type { Plans } from './planner.ts'
@@ -12,7 +14,7 @@ export interface PlanObserver {
   onServiceDeleted(key: string): void
   /** Reports that every Service is planned. It is not called before the speaker has joined the memberlist. */
   onAllPlanned(cluster: World): void
-  /** Registers a listener that replans all Services. The observer calls it when its own inputs have changed. */
+  /** Registers a listener that replans all Services. The observer calls it when one of its inputs has changed. */
   onReplanNeeded(listener: () => void): void
 }
 

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the speaker tells its other parts about its decisions. */
+/** Defines the callbacks through which the speaker notifies other components of its announcement decisions. */
 import type { Problem } from '../../lib/problem.ts'
 import type { BgpPlan } from '../../plan/bgp.ts'
 import type { Gate } from '../../plan/gate.ts'
 import type { L2Plan } from '../../plan/l2.ts'
 import type { DrainResult } from './drain-report.ts'
 
-/** The plans of this node for one Service. Both are null if the Service is gone or is not ours. */
+/**
+ * This node's Layer 2 and BGP plans for one Service. Both are null if the Service was deleted or is not handled by this
+ * speaker.
+ */
 export type Planned = Readonly<{
   key: string
   uid: string
@@ -15,14 +18,22 @@ export type Planned = Readonly<{
   gate: Gate | null
 }>
 
-/** Gets each decision, with its reason, after the responder and the BGP sessions did. */
+/**
+ * Receives each announcement decision with its reason, after the ARP/NDP responder and the BGP sessions have applied
+ * it.
+ */
 export interface SpeakerObserver {
-  /** Called each time that a Service was planned, even if its plan is unchanged. */
+  /** Called each time a Service is planned, even if its plan is unchanged. */
   planned(planned: Planned): void
-  /** Called when speakers have come, gone or changed. Only the Services that this touches are planned again. */
+  /** Called when speakers join, leave or change their metadata. Only the affected Services are replanned. */
   ringChanged(): void
-  /** Called when the configuration is different, with its problems but those of BGP on other nodes. */
+  /**
+   * Called when the configuration changes, with its problems. BGP problems that concern only other nodes are omitted.
+   */
   problems(problems: readonly Problem[]): void
-  /** This node is drained, and has handed over what others can announce. Null: it is not drained any more. */
+  /**
+   * Called when this node is drained and has handed over every Service that another node can announce. `result` is null
+   * when the drain ends.
+   */
   drained(result: DrainResult | null): void
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Plans Services for this node, by both protocols. An announced address that is in no pool any more stays announced by its former
- * configuration until the controller moves the Service. The controller may be slow or down, and clients must not wait for it.
+ * Computes this node's Layer 2 and BGP plans for each Service. An announced address that is no longer in any pool stays
+ * announced under its previous configuration until the controller reassigns the Service, because clients must not wait
+ * for a slow or unavailable controller.
  */
 import type { Log } from '../../lib/log.ts'
 import type { Model } from '../../model/model.ts'
@@ -12,14 +13,18 @@ import { findTerminatingNodes } from '../../plan/terminating.ts'
 import type { Site } from '../../plan/world.ts'
 import type { Known } from './catalog.ts'
 
-/** `bgp` is null if nothing asks for announcements by BGP. */
+/** The Layer 2 and BGP plans for one Service. `bgp` is null if BGP is disabled or there are no BGP advertisements. */
 export type Plans = Readonly<{ l2: L2Plan; bgp: BgpPlan | null }>
 
 type PlannerOptions = Readonly<{ speaksBgp: boolean; log: Log }>
 
+/**
+ * Plans the announcements of Services on this node, and falls back to the previous configuration when an address leaves
+ * its pool.
+ */
 export class Planner {
   readonly #options: PlannerOptions
-  /** The model by which each announced Service was planned. */
+  /** The configuration under which each announced Service was planned. */
   readonly #announcedBy = new Map<string, Model>()
   readonly #terminating = new Set<string>()
 
@@ -28,14 +33,14 @@ export class Planner {
   }
 
   /**
-   * The Services with terminating endpoints. Their routes depend on which other nodes have a BGP session, which changes no
-   * other plan, so they are planned again after every change of the memberlist.
+   * Keys of the Services with terminating endpoints. They are replanned after every memberlist change, because only
+   * their routes depend on which other nodes have a BGP session.
    */
   get terminating(): ReadonlySet<string> {
     return this.#terminating
   }
 
-  /** What this node announces for the Service. */
+  /** Returns what this node announces for the Service over Layer 2 and BGP. */
   plan(known: Known, site: Site): Plans {
     const { world } = site
     const { key } = known.service
@@ -43,7 +48,7 @@ export class Planner {
     const { l2 } = plans
     const before = this.#announcedBy.get(key)
     if (before && !l2.announce && l2.reason === 'ipNotAllowed') {
-      // Pools and advertisements as they were; Nodes, live speakers and draining as they are now.
+      // Combine the previous pools and advertisements with the current Nodes, live speakers and drain state.
       const { nodes, peers } = world.model
       const former = this.#plansIn({ ...site, world: { ...world, model: { ...before, nodes, peers } } }, known)
       if (announces(former)) {
@@ -58,7 +63,7 @@ export class Planner {
     return plans
   }
 
-  /** The Service `namespace/name` is gone. */
+  /** Drops the state of a deleted Service. `key` is its `namespace/name`. */
   forget(key: string): void {
     this.#announcedBy.delete(key)
     this.#terminating.delete(key)

@@ -3,35 +3,49 @@
  * Gives kube-proxy time to switch from a terminating Pod to a new one on the same node.
  *
  * While a node has only terminating endpoints, its kube-proxy sends traffic to them, although they may have stopped
- * accepting. When a new Pod becomes ready there, the speaker reacts sooner than kube-proxy does, and connections would be
- * refused in between. So the node's endpoints count as terminating for a little longer. All speakers see the same update
- * of the EndpointSlice, so they end the delay at about the same time.
+ * accepting connections. When a new Pod becomes ready there, the speaker reacts sooner than kube-proxy, and connections
+ * would be refused in between. The node's endpoints are therefore treated as terminating for a little longer. All
+ * speakers see the same EndpointSlice update, so their delays end at about the same time.
  */
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Endpoint } from '../../model/endpoint.ts'
 import { findTerminatingNodes } from '../../plan/terminating.ts'
 
-/** kube-proxy's default minSyncPeriod of 1 s, and as much again for the sync itself. */
+/**
+ * How long a newly ready endpoint is still treated as terminating: kube-proxy's default minSyncPeriod of 1 s, plus 1 s
+ * for the sync itself.
+ */
 export const READINESS_DELAY_MS = 2000
 const LOCAL = { externalTrafficPolicy: 'Local' } as const
 
+/**
+ * Keeps a node's endpoints marked as terminating for a short time after a replacement Pod becomes ready, so that
+ * kube-proxy can catch up.
+ */
 export class ReadinessDelay {
   readonly #clock: Clock
   readonly #onExpired: (key: string) => void
-  /** By Service and then by node. */
+  /** Delay timers by Service key and then by node name. */
   readonly #timers = new Map<string, Map<string, Timer>>()
 
-  /** `onExpired` gets the key (`namespace/name`) of a Service that must be planned again. */
+  /**
+   * Creates the delay tracker. `onExpired` is called with the key (`namespace/name`) of a Service that must be
+   * replanned.
+   */
   constructor(clock: Clock, onExpired: (key: string) => void) {
     this.#clock = clock
     this.#onExpired = onExpired
   }
 
-  /** Takes the endpoints of a Service before and after a change. */
+  /**
+   * Compares a Service's endpoints before and after a change, and starts the delay for each node that no longer has
+   * only terminating endpoints.
+   */
   update(key: string, before: readonly Endpoint[], now: readonly Endpoint[]): void {
     const candidates = findTerminatingNodes(LOCAL, before, {})
     if (candidates.size === 0) return
-    // The delay also starts when the old Pod is gone, because kube-proxy may learn that as late as of the new one.
+    // The delay also starts when the old Pod is deleted, because kube-proxy may see the deletion as late as it sees the
+    // new Pod.
     for (const node of candidates.difference(findTerminatingNodes(LOCAL, now, {}))) this.#start(key, node)
   }
 

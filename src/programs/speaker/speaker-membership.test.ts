@@ -47,7 +47,7 @@ const settle = async () => {
   for (let turn = 0; turn < 4; turn++) await new Promise(setImmediate)
 }
 
-/** The speaker of iris1. Its actions and those of its membership are recorded in order. */
+/** Starts the speaker of iris1 with a fake membership that records its calls in order. */
 async function rig(
   world: readonly KubeObject[] = WORLD,
   given: Partial<ObjectSource> = {},
@@ -109,7 +109,7 @@ async function rig(
   return { api, planned, speaker, started, reflex, notes, owned, meet, joined: joining.resolve }
 }
 
-test('nothing is announced before the ring was asked who is there, and it hears of us only when we answer', async () => {
+test('Speaker announces nothing before the memberlist join, and reports itself as announcing only once it replies', async () => {
   const { speaker, started, notes, meet, joined } = await rig()
   await settle()
   assert.deepEqual(notes, ['configured', 'join, owns 0'])
@@ -120,7 +120,7 @@ test('nothing is announced before the ring was asked who is there, and it hears 
   await speaker.stop()
 })
 
-test('a speaker that begins with an invalid configuration takes part once it has a valid one: others go on by the last', async () => {
+test('Speaker with an invalid initial configuration enters the election only once the configuration is valid', async () => {
   const pool = object('metallb.io/v1beta1', 'IPAddressPool', 'a', { spec: { addresses: ['10.20.30.0/99'] } })
   const { api, speaker, started, notes, meet, joined } = await rig([...WORLD.slice(1), pool])
   joined()
@@ -138,7 +138,7 @@ test('a speaker that begins with an invalid configuration takes part once it has
 
 const ODD = object('metallb.io/v1beta1', 'L2Advertisement', 'z', { spec: { ipAddressPools: ['a', 'a'] } })
 
-test('an L2Advertisement was never valid: others, who may have had one before, do not count on this node', async () => {
+test('Speaker does not report itself as announcing while an L2Advertisement has never been valid', async () => {
   const { api, speaker, started, notes, meet, joined } = await rig([...WORLD, ODD])
   joined()
   await meet('iris1')
@@ -151,7 +151,7 @@ test('an L2Advertisement was never valid: others, who may have had one before, d
   await speaker.stop()
 })
 
-test('one that was valid before this process stands in, and others count on this node', async () => {
+test('Speaker falls back to the last known good configuration at startup and reports itself as announcing', async () => {
   const before = new Configuration('metallb-system')
   for (const one of WORLD) before.apply({ type: 'applied', object: one })
   before.reload()
@@ -182,16 +182,16 @@ const lacking = (name: string, ...names: string[]) => ({ name, metadata: { ...BA
 const starting = (name: string) => ({ name, metadata: { ...BARE, announces: false } })
 const mute = (name: string) => ({ name, metadata: { ...BARE, mute: true } })
 const CHANGES: [string, readonly (string | RingMember)[], number][] = [
-  ['the other one is there: it comes first', ['iris1', 'iris2'], 0],
-  ['the other one is dead', ['iris1'], 1],
-  ['the other one is still starting', ['iris1', starting('iris2')], 1],
-  ['the other one lacks an interface that nothing asks for', ['iris1', lacking('iris2', 'eth9')], 0],
-  ['the other one cannot answer', ['iris1', mute('iris2')], 1],
-  ['neither can answer', [mute('iris1'), mute('iris2')], 0],
-  ['a stranger without a Node does not count', ['iris1', 'nobody'], 1],
+  ['the higher-ranked peer is alive', ['iris1', 'iris2'], 0],
+  ['the higher-ranked peer is dead', ['iris1'], 1],
+  ['the higher-ranked peer is still starting', ['iris1', starting('iris2')], 1],
+  ['the higher-ranked peer is missing an interface that no advertisement uses', ['iris1', lacking('iris2', 'eth9')], 0],
+  ['the higher-ranked peer has Layer 2 disabled', ['iris1', mute('iris2')], 1],
+  ['both nodes have Layer 2 disabled', [mute('iris1'), mute('iris2')], 0],
+  ['the only other member has no Node', ['iris1', 'nobody'], 1],
 ]
 for (const [name, members, expected] of CHANGES) {
-  test(`members: ${name}`, async () => {
+  test(`Speaker elects the correct Layer 2 owner when ${name}`, async () => {
     const { speaker, started, owned, meet, joined } = await rig()
     joined()
     await started
@@ -203,7 +203,7 @@ for (const [name, members, expected] of CHANGES) {
   })
 }
 
-/** iris1 wins the election for this Service, which asks for a health check. */
+/** The base objects with a Service that has a health check. iris1 wins the election for it. */
 const GATED = WORLD.map((each): KubeObject => {
   if (each.kind !== 'Service') return each
   const annotations = { 'metallb.io/healthCheckNodePort': '8080' }
@@ -211,7 +211,7 @@ const GATED = WORLD.map((each): KubeObject => {
   return { ...each, metadata: { ...each.metadata, annotations }, status }
 })
 
-test('a health check that others pass counts from the first plan on: who begins takes nothing from who is well', async () => {
+test('a starting Speaker does not take an address from a peer that passes the health check of the Service', async () => {
   const { speaker, started, notes, meet, joined } = await rig(GATED)
   const well: RingMember = {
     name: 'iris2',
@@ -224,13 +224,13 @@ test('a health check that others pass counts from the first plan on: who begins 
   await speaker.stop()
 })
 
-/** iris1 fails the health check, and iris2 passes it. */
+/** Builds members in which iris1 fails the health check and iris2 passes it. */
 const disputed = (unheard: boolean): RingMember[] => [
   { name: 'iris1', metadata: { ...BARE, gates: new Map([['8080/', 'failing']]) } },
   { name: 'iris2', metadata: { ...BARE, gates: new Map([['8080/', 'passing']]), unheard } },
 ]
 
-test('the node that passes a health check has its first BGP session: only the Services with this check are planned again', async () => {
+test('Speaker replans only the health-checked Services when the healthy node establishes its first BGP session', async () => {
   const { speaker, started, planned, meet, joined } = await rig([
     ...GATED,
     slice('other'),
@@ -245,7 +245,7 @@ test('the node that passes a health check has its first BGP session: only the Se
   await speaker.stop()
 })
 
-test('a change of BGP sessions on another node replans only the Services with terminating endpoints', async () => {
+test('Speaker replans only the Services with terminating endpoints when BGP sessions change on another node', async () => {
   const endpoints = [{ addresses: ['10.0.0.1'], nodeName: 'iris1', conditions: { ready: false, serving: true } }]
   const spec = { type: 'LoadBalancer', ports: [{ port: 80 }], externalTrafficPolicy: 'Local' }
   const local = [
@@ -263,7 +263,7 @@ test('a change of BGP sessions on another node replans only the Services with te
   await speaker.stop()
 })
 
-test('what the one that is gone answered for is planned before the rest', async () => {
+test('Speaker replans the Services of a departed peer before all other Services', async () => {
   const { api, speaker, started, planned, meet, joined } = await rig()
   for (let last = 2; last <= 9; last++) api.apply(slice(`web-${last}`), service(`web-${last}`, `10.20.30.${last}`))
   joined()
@@ -278,7 +278,7 @@ test('what the one that is gone answered for is planned before the rest', async 
   await speaker.stop()
 })
 
-test('others take over before we stop answering', async () => {
+test('Speaker leaves the memberlist before it stops replying to ARP/NDP', async () => {
   const { speaker, started, notes, meet, joined, owned } = await rig()
   joined()
   await started
@@ -289,7 +289,7 @@ test('others take over before we stop answering', async () => {
   assert.equal(owned(), 0)
 })
 
-test('after a pause the ring is heard before we speak', async () => {
+test('Speaker resyncs with the memberlist after a process pause', async () => {
   const { speaker, started, notes, reflex, meet, joined, owned } = await rig()
   joined()
   await started
@@ -302,7 +302,7 @@ test('after a pause the ring is heard before we speak', async () => {
   await speaker.stop()
 })
 
-test('after a brief pause nobody waits for all objects to be read anew; after a long one that is waited for', async () => {
+test('Speaker waits for a relist before replying again after a long process pause, but not after a brief one', async () => {
   const reading = Promise.withResolvers<void>()
   const { speaker, started, reflex, meet, joined } = await rig(WORLD, { refresh: () => reading.promise })
   joined()
@@ -321,7 +321,7 @@ test('after a brief pause nobody waits for all objects to be read anew; after a 
   await speaker.stop()
 })
 
-test('who leads is told for every address', async () => {
+test('Speaker reports the Layer 2 leader of every address and the live members', async () => {
   const { speaker, started, meet, joined } = await rig()
   joined()
   await started
@@ -331,7 +331,7 @@ test('who leads is told for every address', async () => {
   await speaker.stop()
 })
 
-test('what a node answered for is planned before the rest when its interfaces change, too', async () => {
+test('Speaker replans the Services of a peer first when the interfaces of that peer change', async () => {
   const { api, speaker, started, planned, meet, joined } = await rig()
   for (let last = 2; last <= 9; last++) api.apply(slice(`web-${last}`), service(`web-${last}`, `10.20.30.${last}`))
   joined()
@@ -344,7 +344,7 @@ test('what a node answered for is planned before the rest when its interfaces ch
   await speaker.stop()
 })
 
-test('a speaker that is silent after a pause at its start does not say that it announces before it answers', async () => {
+test('Speaker that is paused during startup reports itself as announcing only after the responder resumes', async () => {
   const reread = Promise.withResolvers<void>()
   const { speaker, started, notes, reflex, meet, joined } = await rig(WORLD, { refresh: () => reread.promise })
   await meet('iris1')

@@ -15,37 +15,46 @@ import type { ConflictReadings } from './layer2/conflicts.ts'
 
 type Leader = Readonly<{ ip: string; service: string; leader: string | null }>
 
-/** The state of a running speaker, for readers. */
+/** A read-only view of a running speaker's state, used by the metrics, the admin API and the status reporters. */
 export type SpeakerView = Readonly<{
   node: string
-  /** Number of errors in objects so far. */
+  /** Returns the number of errors found in Kubernetes objects so far. */
   errors(): number
   configuration: Pick<Configuration, 'model' | 'problems' | 'problemsOf' | 'updates'>
   /**
-   * The last decision for each Service, by its key: what is announced, or why nothing is. For BGP it has only the
-   * Services that a BGPAdvertisement selects.
+   * Returns the latest decision per Service key: the announced addresses, or the reason for not announcing. For BGP it
+   * covers only the Services that a BGPAdvertisement selects.
    */
   decisions(protocol: Protocol): Iterable<readonly [string, Words]>
-  /** Nodes that count as having a live speaker. */
+  /** Returns the nodes that are considered to have a live speaker. */
   members(): ReadonlySet<string>
-  /** The node that answers for each address on Layer 2, as seen here; null: none. Costs an election per Service. */
+  /**
+   * Returns the Layer 2 leader of each address as seen from this node, or null for an address without one. It runs one
+   * election per Service.
+   */
   leaders(): Iterable<Leader>
-  /** Whether this node, which announces the Service by BGP, is the one that reports it where not all nodes do. */
+  /**
+   * Returns whether this node, which announces the Service over BGP, is the one that writes its status when not all
+   * nodes do.
+   */
   reportsBgp(service: string): boolean
-  /** Another node that certainly sends the routes of the Service to a router; null if none is known. */
+  /** Returns another node that is known to advertise the Service's routes to a BGP peer, or null if there is none. */
   otherSender(service: string): string | null
-  /** The addresses of the Service for which this node asks the link. Costs two elections. */
+  /** Returns the Service's addresses that this node probes with ARP/NDP. It runs two elections. */
   duties(service: string): readonly Duty[]
-  /** The sentence for the leader, if no node announces the Service and this speaker is the one to tell. */
+  /**
+   * Returns the entry for the leading controller that explains why no node announces the Service. Returns null if the
+   * Service is announced or another speaker reports it.
+   */
   whySilent(service: string, links: Omit<Teller, keyof Site>): NotAnnouncedEntry | null
   counters(): ReturnType<Responder['counters']>
   conflicts: ConflictReadings
 }>
 
-/** What the speaker knows now. `world` is null before the first plan. */
+/** The speaker state on which plan queries run. `cluster` is null before the first plan. */
 type Knowledge = Readonly<{ world: World | null; footing: Footing; catalog: Catalog }>
 
-/** The questions of the view that are answered by plans. */
+/** Creates the `SpeakerSnapshot` methods that query the planner about the current speaker state. */
 export function questionsTo(
   now: () => Knowledge,
 ): Pick<SpeakerView, 'members' | 'leaders' | 'reportsBgp' | 'otherSender' | 'duties' | 'whySilent'> {
@@ -70,13 +79,16 @@ function* leadersIn({ world, catalog }: Knowledge): Generator<Leader> {
 
 type Question<Answer> = (...of: Parameters<typeof reportsBgp>) => Answer
 
-/** The answer for the Service with this key; null if it is not known here. The Service is planned again when the answer may change. */
+/**
+ * Runs a plan query for the Service with this key, or returns null if the Service is unknown. The query's dependencies
+ * are recorded, so the Service is replanned when the result may change.
+ */
 function ask<Answer>(key: string, question: Question<Answer>, { world, footing, catalog }: Knowledge): Answer | null {
   const known = catalog.get(key)
   return known && world ? question(known.service, known.endpoints, footing.siteOf(key, world)) : null
 }
 
-/** The question of `SpeakerView.whySilent`. */
+/** Creates the plan query that finds why no node announces a Service, given the interfaces of this node. */
 export function silenceWith(links: Omit<Teller, keyof Site>): Question<NotAnnouncedEntry | null> {
   return (service, endpoints, site) => {
     site.restsOn?.(...groundsOfSilence(service, endpoints, site.world))

@@ -70,7 +70,7 @@ async function begin(name: string, api: MemoryObjects, source: ObjectSource) {
   return { api, reflex, speaker, lines, owned }
 }
 
-test('the owner answers and the other node does not', async () => {
+test('Speaker replies for an address on the elected node and not on the other node', async () => {
   for (const [name, expected] of [
     ['iris2', [1]],
     ['iris1', []],
@@ -86,56 +86,56 @@ const smallerPool = (api: MemoryObjects) => api.apply({ ...POOL, spec: { address
 const CHANGES: [string, (api: MemoryObjects) => void, readonly number[]][] = [
   ['nothing', () => {}, [1]],
   ['the Service is deleted', (api) => api.delete('Service', 'default', 'web'), []],
-  ['the Service gets another address, which is the other node’s', (api) => api.apply(service('10.20.30.2')), []],
-  ['its last endpoint goes', (api) => api.apply(slice()), []],
-  ['its EndpointSlice is deleted', (api) => api.delete('EndpointSlice', 'default', 'web-1'), []],
+  ['the Service gets an address that the other node wins', (api) => api.apply(service('10.20.30.2')), []],
+  ['the last endpoint is removed', (api) => api.apply(slice()), []],
+  ['the EndpointSlice is deleted', (api) => api.delete('EndpointSlice', 'default', 'web-1'), []],
   [
-    'traffic has to stay on the endpoint’s node',
+    'externalTrafficPolicy becomes Local and the endpoint is on the other node',
     (api) => api.apply(service('10.20.30.1', { externalTrafficPolicy: 'Local' })),
     [],
   ],
   [
-    'this node gets the exclude label',
+    'the node gets the exclude-from-external-load-balancers label',
     (api) => api.apply(node('iris2', { 'node.kubernetes.io/exclude-from-external-load-balancers': '' })),
     [],
   ],
-  ['this node is deleted', (api) => api.delete('Node', '', 'iris2'), []],
-  ['the advertisement is deleted', (api) => api.delete('L2Advertisement', 'metallb-system', 'a'), []],
+  ['the Node is deleted', (api) => api.delete('Node', '', 'iris2'), []],
+  ['the L2Advertisement is deleted', (api) => api.delete('L2Advertisement', 'metallb-system', 'a'), []],
   [
-    'the pool becomes invalid: the last valid configuration stays',
+    'the pool becomes invalid (the last valid configuration stays in use)',
     (api) => api.apply({ ...POOL, spec: { addresses: ['nonsense'] } }),
     [1],
   ],
-  ['no pool holds the address any more: it stays until the controller moves the Service', smallerPool, [1]],
+  ['the address leaves its pool (it stays announced until the controller reassigns it)', smallerPool, [1]],
   [
-    'its pool is deleted: it stays until the controller moves the Service',
+    'the pool is deleted (the address stays announced until the controller reassigns it)',
     (api) => api.delete('IPAddressPool', 'metallb-system', 'a'),
     [1],
   ],
   [
-    'no pool holds the address any more, and the Service is moved',
+    'the address leaves its pool and the Service gets a new address',
     (api) => (smallerPool(api), api.apply(service('10.20.31.9'))),
     [9],
   ],
   [
-    'no pool holds the address any more, and it is taken from the Service',
+    'the address leaves its pool and is removed from the Service',
     (api) => (smallerPool(api), api.apply(service(''))),
     [],
   ],
+  ['the address leaves its pool and the last endpoint is removed', (api) => (smallerPool(api), api.apply(slice())), []],
   [
-    'no pool holds the address any more, and the last endpoint goes',
-    (api) => (smallerPool(api), api.apply(slice())),
+    'the Service moves to another loadBalancerClass',
+    (api) => api.apply(service('10.20.30.1', { loadBalancerClass: 'example.com/x' })),
     [],
   ],
-  ['it becomes another class’s', (api) => api.apply(service('10.20.30.1', { loadBalancerClass: 'example.com/x' })), []],
   [
-    'the Service cannot be read any more: what was understood stays',
+    'the Service becomes unparsable (its last valid version stays announced)',
     (api) => api.apply(service('10.20.30.1', { type: 7 })),
     [1],
   ],
 ]
 for (const [name, change, expected] of CHANGES) {
-  test(`this node owns the address, then: ${name}`, async () => {
+  test(`Speaker reconciles the addresses that it announces after a change: ${name}`, async () => {
     const { api, speaker, owned } = await rig('iris2', ...WORLD, service('10.20.30.1'))
     change(api)
     assert.deepEqual(await owned(), expected)
@@ -143,7 +143,7 @@ for (const [name, change, expected] of CHANGES) {
   })
 }
 
-test('a reflex that was paused speaks again when everything was planned anew, and only for what is still owned', async () => {
+test('Speaker resumes a paused fast path after replanning, and only for addresses that it still owns', async () => {
   const { api, reflex, speaker, owned } = await rig('iris2', ...WORLD, service('10.20.30.1'))
   await owned()
   reflex.wakeAfter(5000)
@@ -154,7 +154,7 @@ test('a reflex that was paused speaks again when everything was planned anew, an
   await speaker.stop()
 })
 
-test('the log says when an address is taken and when it is given up, once', async () => {
+test('Speaker logs the announcement and the withdrawal of an address once each', async () => {
   const { api, speaker, lines, owned } = await rig('iris2', ...WORLD, service('10.20.30.1'))
   api.apply(service('10.20.30.1'))
   await owned()
@@ -166,7 +166,7 @@ test('the log says when an address is taken and when it is given up, once', asyn
   await speaker.stop()
 })
 
-test('a speaker that starts when no pool holds the address does not announce it', async () => {
+test('Speaker does not announce an address that is in no pool at startup', async () => {
   const { api, speaker, owned } = await rig(
     'iris2',
     POOL,
@@ -180,18 +180,18 @@ test('a speaker that starts when no pool holds the address does not announce it'
   await speaker.stop()
 })
 
-test('a stopped speaker answers for nothing', async () => {
+test('Speaker releases all addresses when it stops', async () => {
   const { speaker, owned } = await rig('iris2', ...WORLD, service('10.20.30.1'))
   assert.deepEqual(await owned(), [1])
   await speaker.stop()
   assert.deepEqual(await owned(), [])
 })
 
-test('who stops withdraws first, before the source has written what it keeps, and can still be asked', async () => {
+test('Speaker.stop withdraws addresses before the source has stopped, and its counters stay readable', async () => {
   const { speaker, owned, reflex } = await rig('iris2', ...WORLD, service('10.20.30.1'))
   assert.deepEqual(await owned(), [1])
   const stopped = speaker.stop()
-  assert.deepEqual(reflex.counters().addresses, [], 'in the same turn')
+  assert.deepEqual(reflex.counters().addresses, [], 'addresses must be withdrawn synchronously')
   assert.deepEqual(
     speaker.view.counters().addresses.map(({ ip }) => ip),
     ['10.20.30.1'],
@@ -199,7 +199,7 @@ test('who stops withdraws first, before the source has written what it keeps, an
   await stopped
 })
 
-test('before the first objects are there the Node is not said to be missing', async () => {
+test('Speaker does not report its Node as missing before the initial sync', async () => {
   const api = new MemoryObjects()
   api.apply(...WORLD)
   const source = api.open()
@@ -221,7 +221,7 @@ test('before the first objects are there the Node is not said to be missing', as
   await speaker.stop()
 })
 
-test('a node name that is not among the Nodes is said in a sentence', async () => {
+test('Speaker logs one warning that lists the known Nodes when its Node does not exist', async () => {
   const { speaker, lines } = await rig('iris7', ...WORLD, service('10.20.30.1'))
   assert.match(
     lines.join(''),
@@ -231,7 +231,7 @@ test('a node name that is not among the Nodes is said in a sentence', async () =
   await speaker.stop()
 })
 
-test('observers hear of the configuration only when it is different', async () => {
+test('Speaker notifies observers of configuration problems only when the configuration changes', async () => {
   const api = new MemoryObjects()
   api.apply(...WORLD)
   const { speaker } = await begin('iris1', api, api.open())

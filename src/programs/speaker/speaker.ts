@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The speaker's loop: objects in, claims and routes out.
+ * The speaker's reconcile loop, which turns Kubernetes objects into Layer 2 claims and BGP routes.
  *
- * A change marks Services as dirty; a change of the configuration or of a Node marks all, and a change of the ring those
- * that footing.ts names. In the next turn of the event loop, the speaker plans each dirty Service, and gives its complete
- * claims to the responder and its complete routes to the BGP sessions. These find the difference, so the next event makes
- * up for a lost one.
+ * A watch event marks the affected Services as dirty. A change of the configuration or of a Node marks all Services,
+ * and a membership change marks those that the dependency index (footing.ts) returns. On the next event loop iteration,
+ * the speaker plans each dirty Service and passes its complete desired state to the ARP/NDP responder and the BGP
+ * sessions. They compute the difference, so the loop is level-triggered and the next event compensates for a lost one.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Responder } from '../../l2/responder.ts'
@@ -47,37 +47,49 @@ export type SpeakerOptions = Readonly<{
   responder: Responder
   log: Log
   clock?: Clock
-  /** Namespace whose metallb.io objects count. */
+  /** Namespace from which metallb.io objects are read. */
   namespace: string
-  /** Name of our Node. */
+  /** Name of the local Node. */
   node: string
   ignoreExcludeLabel: boolean | null
-  /** --drain-on-cordon. */
+  /** Value of --drain-on-cordon. */
   drainOnCordon: boolean
-  /** Without it every Node counts as having a live speaker, as in MetalLB without its member list. */
+  /**
+   * The memberlist. Without it, every Node is assumed to have a live speaker, as in MetalLB with memberlist disabled.
+   */
   membership?: Membership | null
-  /** This node cannot answer on Layer 2. A membership knows that by itself. */
+  /**
+   * Whether this node is unable to reply to ARP/NDP. It is used only without `membership`, which has a separate copy.
+   */
   mute?: boolean
-  /** --prefer-ready-endpoints; unset: true. A membership knows that by itself. */
+  /**
+   * Value of --prefer-ready-endpoints, true by default. It is used only without `membership`, which has a separate
+   * copy.
+   */
   prefersReady?: boolean
-  /** Reads the last valid configuration; null if there is none. Resolves soon, with or without an answer. */
+  /**
+   * Reads the last known good configuration, or null if there is none. It must resolve promptly even if the API server
+   * does not respond.
+   */
   recall?: (() => Promise<string | null>) | undefined
-  /** Without it nothing is announced by BGP. */
+  /** The BGP announcer. Without it, nothing is announced over BGP. */
   routing?: Routing
-  /** Without it no Service of a strict GlobalService is announced. */
+  /** The announce lease client. Without it, no Service of a single-active (`strict`) GlobalService is announced. */
   permits?: Permits
-  /** Other stations that claim addresses announced here. */
+  /** Tracks other hosts that claim addresses which this node announces. */
   conflicts?: ConflictReadings & Pick<SpeakerObserver, 'planned'>
 }> &
   Partial<PlanHooks> &
   CatalogOptions
 
 /**
- * After a shorter pause the news waits in our own sockets, as it does while a process is busy. Reading all objects
- * again would take longer than that, and nobody would answer meanwhile.
+ * Minimum process pause that triggers a relist. After a shorter pause, the missed events are still in the socket
+ * buffers, as when the process is busy. A relist would take longer than reading them, and no node would reply to
+ * ARP/NDP in the meantime.
  */
 const BRIEF_MS = 5000
 
+/** Reconciles this node's Layer 2 and BGP announcements with the Services, the configuration and the memberlist. */
 export class Speaker {
   readonly #options: SpeakerOptions
   readonly #configuration: Configuration
@@ -95,12 +107,12 @@ export class Speaker {
   #inbox: ObjectEvent[] = []
   #membersStale = false
   #worldStale = false
-  /** The membership's view in `#world`. */
+  /** The member view from which the current cluster state was built. */
   #members: RingView | null = null
   #lifecycle = INITIAL_LIFECYCLE
-  /** Reads all objects again after the last long pause. */
+  /** The relist that was started after the most recent long pause. */
   #rereading: Promise<void> = Promise.resolve()
-  /** The log says that our Node is missing. */
+  /** Whether the warning about the missing local Node has been logged. */
   #isMissing = false
   readonly #configured = Promise.withResolvers<void>()
   readonly #observers: Partial<SpeakerObserver>[] = []
@@ -126,12 +138,15 @@ export class Speaker {
     })
   }
 
-  /** The observer gets the decisions from now on. */
+  /** Registers an observer for all future announcement decisions. */
   observe(observer: Partial<SpeakerObserver>): void {
     this.#observers.push(observer)
   }
 
-  /** Resolves when this node announces everything that it should. */
+  /**
+   * Syncs the objects, joins the memberlist and plans all Services. Resolves when this node announces everything that
+   * it should.
+   */
   async start(): Promise<void> {
     await this.#options.source.start({
       onEvents: (events) => {
@@ -157,7 +172,7 @@ export class Speaker {
     await membership?.claimed()
   }
 
-  /** If an error leaves this node without a configuration, takes the last valid one. */
+  /** Restores the last known good configuration if an error leaves this node without a valid one. */
   async recall(): Promise<void> {
     const kept = this.obstacle === null ? null : await this.#options.recall?.()
     if (!kept) return
@@ -172,8 +187,8 @@ export class Speaker {
   }
 
   /**
-   * Runs after a pause, when the reflex is silent: catches up, plans all Services, and then lets the reflex answer.
-   * Another pause starts this again.
+   * Recovers from a process pause, during which the fast path stopped replying. It resyncs objects and members, replans
+   * all Services, and then resumes the fast path. Another pause restarts the recovery.
    */
   async #replan(pausedMs: number): Promise<void> {
     const message =
@@ -192,32 +207,35 @@ export class Speaker {
     this.#loop.poke()
   }
 
-  /** Resolves when all events so far are planned. */
+  /** Resolves when all events received so far have been reconciled. */
   settled(): Promise<void> {
     return this.#loop.idle()
   }
 
-  /** Resolves once all that this node does has a valid configuration; an empty one is valid. */
+  /** Resolves once every protocol that this node uses has a valid configuration. An empty configuration is valid. */
   get configured(): Promise<void> {
     return this.#configured.promise
   }
 
-  /** The first error that prevents `configured`, '' while nothing is read; null once a configuration was valid. */
+  /**
+   * The first error that keeps `configured` from resolving. It is '' before any configuration is read, and null once a
+   * configuration has been valid.
+   */
   get obstacle(): string | null {
     return this.#configuration.obstacle(this.#options.node)
   }
 
-  /** The uid of a configuration object, if it has one. */
+  /** Returns the UID of a configuration object, or undefined if it has none. */
   uidOf(object: ObjectRef): string | undefined {
     return this.#configuration.uidOf(object)
   }
 
-  /** The Services that this speaker knows. */
+  /** The Services in this speaker's cache. */
   get services(): Pick<Catalog, 'get' | 'keys' | 'hasAddress'> {
     return this.#catalog
   }
 
-  /** The current state, for metrics and documents. */
+  /** A read-only view of the speaker's current state, for the metrics and the admin API. */
   get view(): SpeakerView {
     return {
       ...questionsTo(() => ({ world: this.#world, footing: this.#footing, catalog: this.#catalog })),
@@ -231,8 +249,8 @@ export class Speaker {
   }
 
   /**
-   * Lets other nodes take over our addresses, then withdraws everything. Resolves when the source has stopped, too,
-   * which may still have to write.
+   * Hands this node's addresses over to other nodes, then withdraws all announcements. Resolves when the object source,
+   * which may still have to write, has stopped too.
    */
   async stop(): Promise<void> {
     const { membership, routing, responder } = this.#options
@@ -292,7 +310,8 @@ export class Speaker {
       if (effect === 'replanAll') this.#planAgain(this.#catalog.keys())
       if (effect === 'resumeResponder') responder.confirm()
       if (effect === 'startBgp') routing?.planned()
-      if (effect === 'startLayer2') queueMicrotask(() => membership?.announces()) // the responder answers by then
+      // The responder is replying by the time the microtask runs.
+      if (effect === 'startLayer2') queueMicrotask(() => membership?.announces())
     }
   }
 
@@ -308,7 +327,7 @@ export class Speaker {
     for (const key of this.#catalog.keys()) this.#dirty.add(key)
   }
 
-  /** Logs once that our Node is missing, but not before the first objects were read. */
+  /** Logs a warning once if the local Node does not exist. It does nothing before the initial sync. */
   #sayWhetherThere({ nodes }: Model): void {
     const { node, log } = this.#options
     const isMissing = this.#lifecycle.phase !== 'syncing' && !nodes.has(node)
@@ -319,7 +338,10 @@ export class Speaker {
     this.#isMissing = isMissing
   }
 
-  /** Runs when the members, their metadata, or the draining of this node have changed. */
+  /**
+   * Rebuilds the cluster state and requeues the affected Services after the members, their metadata or this node's
+   * drain state have changed.
+   */
   #refreshWorld(): void {
     const [members, before, wasStale] = [this.#members, this.#world, this.#worldStale]
     this.#membersStale = false
@@ -330,7 +352,7 @@ export class Speaker {
     const { nodes, rules } = changedSince(members, this.#members)
     const touched =
       before && this.#world && !wasStale && !rules ? this.#footing.touched(nodes, before, this.#world) : null
-    // First the Services for which nobody may answer now.
+    // Plan first the Services that may currently have no owner.
     const first = this.#decisions.layer2.leftTo(nodes, touched)
     const rechecked = [...(this.#options.membership?.takeRechecked() ?? []), ...this.#planner.terminating]
     for (const keys of [first, rechecked, touched ?? this.#catalog.keys()]) for (const key of keys) this.#dirty.add(key)
@@ -369,7 +391,8 @@ export class Speaker {
     if (readinessGate?.isOpen() === false) return
     responder.set(key, l2.announce ? l2.claims : [])
     routing?.set(key, bgp?.announce ? bgp.routes : [])
-    // The sessions get all routes; the log and the observers leave out peers that cannot have a session.
+    // The sessions receive all routes. The log and the observers omit BGP peers with which this node cannot have a
+    // session.
     const told = { l2, bgp: bgp && heardBgp(bgp, routing?.deaf ?? new Map()) }
     this.#decide(known, told)
     this.#tell({ key, uid: known.uid, ...told, gate: gateOf(known.service) })

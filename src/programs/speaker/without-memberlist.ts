@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a speaker assumes about the other speakers when it runs without a memberlist. */
+/** Derives the set of speakers from the Nodes when the memberlist is disabled. */
 import type { Model } from '../../model/model.ts'
 import { drainedNodes } from '../../model/node.ts'
 import type { World } from '../../plan/world.ts'
 
-/** The speaker's own options of the same names. */
+/** The subset of the speaker's options that the static member view needs. */
 type OwnSettings = Readonly<{ node: string; drainOnCordon: boolean; mute?: boolean; prefersReady?: boolean }>
 
 type AssumedMembers = Pick<
@@ -13,8 +13,8 @@ type AssumedMembers = Pick<
 >
 
 /**
- * Every Node counts as having a live speaker with the flags of this one. No speaker can tell when another one has begun to
- * answer, so only routes are drained.
+ * Builds the member view for a speaker without a memberlist. Every Node is assumed to run a live speaker with the same
+ * flags as this one. A speaker cannot detect when a peer starts replying to ARP/NDP, so only BGP routes are drained.
  */
 export function assumeMembers(
   { nodes }: Model,

@@ -25,14 +25,34 @@ const external = service('gw', { spec: EXTERNAL })
 const IGNORED = 'Service/gw spec.externalIPs externalIPIgnored'
 
 const CASES: readonly Case[] = [
-  ['another class with our annotation', [lan(), asking], [`Service/gw ${IPS} otherClass`]],
-  ['the same without pools among the files', [asking], [`Service/gw ${IPS} otherClass`]],
-  ['the same if a pool lists the class', [lan(LISTS), asking], []],
-  ['another class and nothing of ours', [lan(), service('gw', { has: '203.0.113.1', spec: OTHER })], []],
-  ['another class with an address of a pool', [lan(), holding], ['Service/gw status.loadBalancer otherClass']],
-  ['the same if this pool lists the class', [lan(LISTS), holding], []],
   [
-    'a second address in a second pool that lists the class',
+    'check warns about a MetalLB annotation on a Service of another loadBalancerClass',
+    [lan(), asking],
+    [`Service/gw ${IPS} otherClass`],
+  ],
+  [
+    'check warns about a MetalLB annotation on a Service of another loadBalancerClass when there are no pools',
+    [asking],
+    [`Service/gw ${IPS} otherClass`],
+  ],
+  [
+    "check accepts a MetalLB annotation on a Service whose class is in a pool's announceClasses",
+    [lan(LISTS), asking],
+    [],
+  ],
+  [
+    'check ignores a Service of another loadBalancerClass with an address outside the pools',
+    [lan(), service('gw', { has: '203.0.113.1', spec: OTHER })],
+    [],
+  ],
+  [
+    'check warns about a Service of another loadBalancerClass that has a pool address',
+    [lan(), holding],
+    ['Service/gw status.loadBalancer otherClass'],
+  ],
+  ["check accepts a pool address on a Service whose class is in the pool's announceClasses", [lan(LISTS), holding], []],
+  [
+    'check warns about a Service of another loadBalancerClass with addresses from two pools that announce its class',
     [
       lan(LISTS),
       pool('six', ['fd00::/64'], LISTS),
@@ -41,34 +61,46 @@ const CASES: readonly Case[] = [
     ['Service/gw status.loadBalancer otherClass'],
   ],
   [
-    'a request for that address',
+    'check reports a request for an address that a Service of another loadBalancerClass uses',
     [lan(LISTS), holding, service('web', { asks: IP })],
     [`Service/web ${IPS} addressInUse`],
   ],
   [
-    'one address in two statuses',
+    'check reports an address that appears in the status of two Services',
     [lan(LISTS), holding, service('web', { has: IP })],
     ['Service/web  addressUsedTwice'],
   ],
-  ['externalIPs without permission', [lan(), external], [IGNORED]],
-  ['externalIPs with permission', [lan(ALLOWS), external], []],
-  ['externalIPs outside the pools', [lan(), service('gw', { spec: { externalIPs: ['203.0.113.1'] } })], []],
-  ['externalIPs that repeat the annotation', [lan(), service('gw', { asks: IP, spec: EXTERNAL })], []],
-  ['externalIPs of a ClusterIP', [lan(ALLOWS), service('gw', { spec: { ...EXTERNAL, type: 'ClusterIP' } })], [IGNORED]],
+  ['check warns about externalIPs in a pool without allowExternalIPs', [lan(), external], [IGNORED]],
+  ['check accepts externalIPs in a pool with allowExternalIPs', [lan(ALLOWS), external], []],
   [
-    'externalIPs that another Service asks for',
+    'check ignores externalIPs outside the pools',
+    [lan(), service('gw', { spec: { externalIPs: ['203.0.113.1'] } })],
+    [],
+  ],
+  [
+    'check accepts externalIPs that repeat the loadBalancerIPs annotation',
+    [lan(), service('gw', { asks: IP, spec: EXTERNAL })],
+    [],
+  ],
+  [
+    'check warns about externalIPs in a pool on a ClusterIP Service',
+    [lan(ALLOWS), service('gw', { spec: { ...EXTERNAL, type: 'ClusterIP' } })],
+    [IGNORED],
+  ],
+  [
+    'check reports a duplicate address when another Service requests an ignored external IP',
     [lan(), external, service('web', { asks: IP })],
     [IGNORED, 'Service/web  addressUsedTwice'],
   ],
   [
-    'the same with permission',
+    'check reports a duplicate request when another Service requests an allowed external IP',
     [lan(ALLOWS), external, service('web', { asks: IP })],
     [`Service/web ${IPS} addressAskedTwice`],
   ],
 ]
 testCases(collectProblems, CODES, { cases: CASES })
 
-/** Shares IP at its own `port`. `checked`: the port of its health check. */
+/** Builds a Service that shares `IP` on `port`, with an optional healthCheckNodePort annotation. */
 function sharer(port: number, checked?: string) {
   const one = service(`s${port}`, { asks: IP, spec: { ports: [{ port }] } })
   const check = checked === undefined ? {} : { 'metallb.io/healthCheckNodePort': checked }
@@ -78,14 +110,36 @@ function sharer(port: number, checked?: string) {
 const differs = (port: number) => `Service/s${port} metadata.annotations healthChecksDiffer`
 testCases(collectProblems, ['healthChecksDiffer'], {
   cases: [
-    ['a shared address with one health check', [lan(), l2('a'), sharer(1, '80'), sharer(2, '80')], []],
-    ['with two', [lan(), l2('a'), sharer(1, '80'), sharer(2, '81')], [differs(1), differs(2)]],
-    ['with one for only one Service', [lan(), l2('a'), sharer(1, '80'), sharer(2)], [differs(1)]],
-    ['with two, and without Layer 2', [lan(), sharer(1, '80'), sharer(2, '81')], []],
+    [
+      'check accepts Services that share an address and have the same health check',
+      [lan(), l2('a'), sharer(1, '80'), sharer(2, '80')],
+      [],
+    ],
+    [
+      'check warns about Services that share an address and have different health checks',
+      [lan(), l2('a'), sharer(1, '80'), sharer(2, '81')],
+      [differs(1), differs(2)],
+    ],
+    [
+      'check warns when only one of the Services that share an address has a health check',
+      [lan(), l2('a'), sharer(1, '80'), sharer(2)],
+      [differs(1)],
+    ],
+    [
+      'check accepts different health validates on a shared address without an L2Advertisement',
+      [lan(), sharer(1, '80'), sharer(2, '81')],
+      [],
+    ],
   ],
 })
 
 testCases(collectProblems, CODES, {
-  cases: [['--lb-class names the class, and none', [lan(), asking, service('web', { asks: '192.0.2.6' })], []]],
+  cases: [
+    [
+      'check accepts Services with and without a class when --lb-class lists both the class and none',
+      [lan(), asking, service('web', { asks: '192.0.2.6' })],
+      [],
+    ],
+  ],
   options: { ...OPTIONS, classes: ['none', OTHER.loadBalancerClass] },
 })

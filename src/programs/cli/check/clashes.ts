@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Services that count on us although their class is not ours, and Services that use the same address. */
+/**
+ * Checks for Services that use the same address, and for Services that rely on MetalLB although they have a different
+ * loadBalancerClass.
+ */
 
 import { type Subject, warning } from '../../../advice/warnings/subject.ts'
 import { addressesOf } from '../../../ipam/address-lists.ts'
@@ -16,7 +19,10 @@ import type { Service } from '../../../model/service.ts'
 import { gateOf, MixedGates } from '../../../plan/gate.ts'
 import { ledgerOf } from './requests.ts'
 
-/** The warnings that the controller would write as events, `otherClass` and `healthChecksDiffer`. */
+/**
+ * Yields the address conflict warnings that the controller would record as Events, as well as `otherClass` and
+ * `healthChecksDiffer` warnings.
+ */
 export function* clashWarnings(subject: Subject): Generator<Problem> {
   const objects = new Map(subject.objects.map((object) => [keyOfObject(object), object]))
   const ledger = ledgerOf(subject) ?? new Ledger([])
@@ -51,7 +57,10 @@ export function* clashWarnings(subject: Subject): Generator<Problem> {
   }
 }
 
-/** The Service with the addresses that it has or asks for. Files do not say which one it would get otherwise. */
+/**
+ * Returns the Service with the addresses that it already has or explicitly requests. Automatically assigned addresses
+ * cannot be predicted from manifests.
+ */
 function withCertainAddresses(service: Service, ledger: Ledger): Service {
   if (!hasAddress(service) && isOpen(requestOf(service, ledger).wanted)) return service
   const { lease } = converge(ledger, service)

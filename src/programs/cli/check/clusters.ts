@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A repository may contain files for several clusters, a base with its overlays, and examples. Nothing says so, but such
- * files contradict each other: two folders have the same object, or pools with the same addresses.
+ * Detects manifests that are not applied to the same cluster, such as per-cluster directories, a base with its
+ * overlays, or examples. Repositories do not declare this, so it is inferred from conflicts: two directories define the
+ * same object or overlapping pools.
  */
 import { dirname, normalize } from 'node:path'
 import type { WarningCode } from '../../../advice/warnings/subject.ts'
@@ -16,7 +17,10 @@ import { draftModel } from '../../../model/load.ts'
 
 type Files = readonly ManifestFile[]
 
-/** Returns the folders where the paths of a Service part that several folders have, or of an object of ours. */
+/**
+ * Returns the directories that appear to be alternatives to each other. For each Service or metallb.io object defined
+ * in several directories, these are the directories at which the paths diverge.
+ */
 export function rivalFolders(files: Files): ReadonlySet<string> {
   const rivals = [...occurrencesOf(files).values()].flatMap((occurrences) => {
     const kind = occurrences[0]?.entry.ref.kind ?? ''
@@ -31,13 +35,16 @@ export function rivalFolders(files: Files): ReadonlySet<string> {
   return new Set(rivals)
 }
 
-/** Returns groups of files that are checked separately: those below each rival folder, and all others together. */
+/**
+ * Groups manifest files by the cluster they appear to target, so that each group can be checked separately. Each
+ * overlay directory forms one group, and all remaining files form another.
+ */
 export function clustersIn(files: Files): readonly Files[] {
   const rivals = rivalFolders(files)
   return [...Map.groupBy(files, ({ file }) => clusterOf(folderOf(file), rivals)).values()]
 }
 
-/** The nearest of these folders; '' if none of them contains the folder. */
+/** Returns the nearest overlay directory that contains `directory`, or '' if there is none. */
 function clusterOf(folder: string, rivals: ReadonlySet<string>): string {
   const above = dirname(folder)
   return rivals.has(folder) ? folder : above === folder ? '' : clusterOf(above, rivals)
@@ -47,7 +54,10 @@ function folderOf(file: string): string {
   return normalize(dirname(file))
 }
 
-/** Codes for something that seems missing or unused. With several clusters, it may be in another group. */
+/**
+ * Problem codes that report a missing or unused object. When the manifests target several clusters, the related object
+ * may be in another group of files.
+ */
 export const PERHAPS_ELSEWHERE: ReadonlySet<string> = new Set<WarningCode | ModelCode>([
   'addressInNoPool',
   'advertisesNoPool',
@@ -62,7 +72,10 @@ export const PERHAPS_ELSEWHERE: ReadonlySet<string> = new Set<WarningCode | Mode
   'unusedPeer',
 ])
 
-/** An object that one file contains twice is a mistake. In two files, one of the two may be an example. */
+/**
+ * Downgrades `duplicateObject` to a warning if the definitions are in different files, because one of them may be an
+ * example. A duplicate within one file remains an error. Duplicates that are irrelevant to MetalLB are dropped.
+ */
 export function withDuplicatesJudged(problems: readonly Problem[], files: Files): readonly Problem[] {
   const occurrences = occurrencesOf(files)
   return problems.flatMap((problem) => {
@@ -74,7 +87,10 @@ export function withDuplicatesJudged(problems: readonly Problem[], files: Files)
   })
 }
 
-/** Pools that overlap are a mistake within one folder. Two folders may be for two clusters. */
+/**
+ * Downgrades `poolOverlap` to a warning if the pools are in different directories, which may target different clusters.
+ * An overlap within one directory remains an error.
+ */
 export function withOverlapsJudged(problems: readonly Problem[], files: Files, namespace: string): readonly Problem[] {
   const folders = Map.groupBy(files, ({ file }) => folderOf(file))
   if (folders.size < 2 || !problems.some(isOverlap)) return problems

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Collects all problems in a set of files, each once and with its place. */
+/**
+ * Runs all validation rules of `check` on a set of manifests and collects the problems, deduplicated and with source
+ * positions.
+ */
 
 import { advertisementWarnings } from '../../../advice/warnings/advertisements.ts'
 import { clusterNetworksIn } from '../../../advice/warnings/overlaps.ts'
@@ -32,20 +35,20 @@ const RULES: readonly CheckRule[] = [
   clashWarnings,
 ]
 
-/** Maximum number of problems with the same code for one object, or for a file without objects. */
+/** Maximum number of problems listed with the same code for one object, or for a file without objects. */
 const LISTED = 100
 
 export type CollectOptions = Readonly<{
-  /** Namespace of the metallb.io objects that count. */
+  /** Namespace in which metallb.io objects take effect. */
   namespace: string
-  /** Value of --lb-class: the Services that are checked. */
+  /** Value of --lb-class, which selects the Services to check. */
   classes: readonly string[]
   networks: readonly ClusterNetwork[]
 }>
 
 /**
- * Returns the problems, sorted by place. One that another file may solve is a warning, not an error. `running` are
- * further objects, from a cluster.
+ * Validates the manifests and returns the problems sorted by source position. A problem that another file could resolve
+ * is reported as a warning instead of an error. `liveObjects` are additional objects read from a cluster.
  */
 export function collectProblems(
   files: ManifestObjects,
@@ -72,7 +75,8 @@ export function collectProblems(
     one.kind === RESERVATION ? reservationProblems(one, options.namespace) : [],
   )
   const found = [...ofConfiguration, ...reservations, ...parsed.problems, ...globalServices.problems, ...warnings]
-  // Object by object, because finding a place reads the document again, and remembers only the last one.
+  // Locate the problems one object at a time, because locating reparses the YAML document and only the last one is
+  // cached.
   const byObject = Map.groupBy(shortened(found.map(softened)), ({ object }) => keyOfRef(object))
   const located = [...byObject.values()].flat().map((problem) => files.locate(problem))
   return unique([...shortened(files.problems.map(hardened)), ...located]).toSorted(byPlace)
@@ -97,7 +101,10 @@ function parseServices(objects: Subject['objects']): { services: Service[]; prob
   return { services, problems }
 }
 
-/** Whether to leave out a problem: the missing object may just be invalid, or the object is a cluster's Node. */
+/**
+ * Returns true if the problem should not be reported, because the missing object may merely be invalid or the problem
+ * concerns a Node of the cluster.
+ */
 function isFollowOn(problem: Problem, { unusable }: Subject): boolean {
   return problem.code === 'excludeLabelIgnored' || seemsMissing(problem, unusable)
 }
@@ -106,12 +113,15 @@ function softened(problem: Problem): Problem {
   return problem.transient ? { ...problem, severity: 'warning' } : problem
 }
 
-/** The programs that read these files ignore an unknown field, but `kubectl` refuses it. */
+/** Reports `unknownField` as an error. MetalLB's components ignore unknown fields, but `kubectl` rejects them. */
 function hardened(problem: Problem): Problem {
   return problem.code === 'unknownField' ? { ...problem, severity: 'error' } : problem
 }
 
-/** Shortens long lists of similar problems; the first one says how many are left out. */
+/**
+ * Truncates long runs of problems with the same code and object. The first problem's message states how many were
+ * omitted.
+ */
 function shortened(problems: readonly Problem[]): Problem[] {
   return [
     ...Map.groupBy(problems, (problem) => `${problem.code} ${keyOfRef(problem.object)} ${problem.file ?? ''}`).values(),
@@ -133,7 +143,7 @@ function unique(problems: readonly Problem[]): Problem[] {
   return [...byIdentity.values()]
 }
 
-/** The order in which problems are shown. */
+/** Compares two problems by file, line and column, which is the order in which they are displayed. */
 export function byPlace(a: Problem, b: Problem): number {
   return comparePaths(a.file ?? '', b.file ?? '') || (a.line ?? 0) - (b.line ?? 0) || (a.column ?? 0) - (b.column ?? 0)
 }

@@ -13,38 +13,58 @@ const configMap = (config: string) => core('ConfigMap', 'config', { data: { conf
 const CONFIG_MAP = 'ConfigMap/config data.config oldConfiguration'
 
 const CASES: readonly Case[] = [
-  ['an annotation of today', annotated({ 'metallb.io/address-pool': 'a' }), []],
-  ['an annotation of before', annotated({ 'metallb.universe.tf/address-pool': 'a' }), [old('address-pool')]],
+  ['check accepts a metallb.io annotation', annotated({ 'metallb.io/address-pool': 'a' }), []],
+  [
+    'check warns about a legacy metallb.universe.tf annotation',
+    annotated({ 'metallb.universe.tf/address-pool': 'a' }),
+    [old('address-pool')],
+  ],
   [
     'both',
     annotated({ 'metallb.universe.tf/address-pool': 'a', 'metallb.io/address-pool': 'a' }),
     [old('address-pool')],
   ],
   [
-    'two of before',
+    'check warns about each of two legacy annotations',
     annotated({ 'metallb.universe.tf/address-pool': 'a', 'metallb.universe.tf/allow-shared-ip': 'k' }),
     [old('address-pool'), old('allow-shared-ip')],
   ],
-  ['one that controllers of MetalLB write', annotated({ 'metallb.universe.tf/ip-allocated-from-pool': 'a' }), []],
   [
-    'a broken-off one of before is not advised to be one of today',
+    "check accepts the legacy annotation that MetalLB's controller writes",
+    annotated({ 'metallb.universe.tf/ip-allocated-from-pool': 'a' }),
+    [],
+  ],
+  [
+    'check does not report a truncated legacy annotation as deprecated',
     annotated({ 'metallb.universe.tf/allow-shared': 'k' }),
     [],
   ],
-  ['of a Service that wants no address', annotated({ 'metallb.universe.tf/address-pool': 'a' }, 'ClusterIP'), []],
-  ['another one', annotated({ 'example.com/metallb.universe.tf': 'a' }), []],
-  ['BGPPeer v1beta2', [peer('p')], []],
-  ['BGPPeer v1beta1', [{ ...peer('p'), apiVersion: 'metallb.io/v1beta1' }], ['BGPPeer/p apiVersion deprecatedVersion']],
-  ['the ConfigMap of MetalLB 0.12', [configMap('address-pools:\n- name: a\n')], [CONFIG_MAP]],
-  ['one with peers only', [configMap('# routers\npeers: []\n')], [CONFIG_MAP]],
-  ['the ConfigMap of another program', [configMap('upstream: x'), core('ConfigMap', 'b', { data: 7 })], []],
+  [
+    'check ignores a legacy annotation on a ClusterIP Service',
+    annotated({ 'metallb.universe.tf/address-pool': 'a' }, 'ClusterIP'),
+    [],
+  ],
+  ['check ignores an annotation with an unrelated prefix', annotated({ 'example.com/metallb.universe.tf': 'a' }), []],
+  ['check accepts BGPPeer v1beta2', [peer('p')], []],
+  [
+    'check warns that BGPPeer v1beta1 is deprecated',
+    [{ ...peer('p'), apiVersion: 'metallb.io/v1beta1' }],
+    ['BGPPeer/p apiVersion deprecatedVersion'],
+  ],
+  ['check warns about the legacy ConfigMap of MetalLB 0.12', [configMap('address-pools:\n- name: a\n')], [CONFIG_MAP]],
+  ['check warns about a legacy ConfigMap that lists only peers', [configMap('# routers\npeers: []\n')], [CONFIG_MAP]],
+  [
+    'check ignores the ConfigMap of another application',
+    [configMap('upstream: x'), core('ConfigMap', 'b', { data: 7 })],
+    [],
+  ],
 ]
 testCases(collectProblems, ['deprecatedAnnotation', 'deprecatedVersion', 'oldConfiguration'], { cases: CASES })
 
 const said = (annotations: Record<string, string>) =>
   collectProblems(asFiles(annotated(annotations)), OPTIONS).map(({ message }) => message)[0] ?? ''
 
-/** Key, and the advice; '' if the key is valid. */
+/** Test cases: annotation key and the expected hint, which is empty if the key is valid. */
 const KEYS: readonly (readonly [string, string])[] = [
   ['metallb.io/adress-pool', 'did you mean metallb.io/address-pool?'],
   ['metallb.io/addressPool', 'did you mean metallb.io/address-pool?'],
@@ -61,12 +81,12 @@ const KEYS: readonly (readonly [string, string])[] = [
   ['other.metallb.io/adress-pool', ''],
 ]
 for (const [key, advice] of KEYS) {
-  test(`annotation ${key}`, () => {
+  test(`check validates the annotation key ${key} and suggests a correction if it is unknown`, () => {
     assert.equal(said({ [key]: 'a' }), advice === '' ? '' : `there is no annotation "${key}"; ${advice}`)
   })
 }
 
-test('the new form is named', () => {
+test('the deprecated annotation warning names the replacement annotation', () => {
   const legacy = { 'metallb.universe.tf/loadBalancerIPs': '192.0.2.1' }
   assert.match(said(legacy), /write metallb\.io\/loadBalancerIPs$/)
   assert.match(said({ ...legacy, 'metallb.io/loadBalancerIPs': '192.0.2.1' }), /counts, so remove this one$/)

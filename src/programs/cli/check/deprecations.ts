@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Deprecated forms that still work, the old configuration, which does not, and annotations that never did. */
+/** Checks for deprecated API versions and annotations, the unsupported legacy ConfigMap, and unknown annotations. */
 
 import { metallbObjects, type Subject, warning } from '../../../advice/warnings/subject.ts'
 import type { Problem } from '../../../lib/problem.ts'
@@ -14,7 +14,10 @@ const OLD_CONFIGURATION = /^(?:address-pools|peers):/m
 const NOT_READ =
   'MetalLB 0.13 and later do not read this ConfigMap; replace it with an IPAddressPool, and an L2Advertisement or BGPAdvertisement'
 
-/** Warnings about API versions, then about ConfigMaps and the annotations of Services. */
+/**
+ * Yields warnings for deprecated BGPPeer API versions, followed by warnings for legacy ConfigMaps and for deprecated or
+ * unknown Service annotations.
+ */
 export function* deprecationWarnings(subject: Subject): Generator<Problem> {
   for (const object of metallbObjects(subject, 'BGPPeer')) {
     if (object.apiVersion !== OLD_PEER) continue

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The complete output of each format for the same findings. */
+/** Tests the complete output of each `check` format for one set of problems. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Problem } from '../../../lib/problem.ts'
@@ -40,7 +40,7 @@ const FINDINGS: Findings = {
 }
 const NOTHING: Findings = { problems: [], objects: 3, others: 0, lineOf: () => undefined }
 
-test('text', () => {
+test('formatText prints compiler-style diagnostics with source excerpts and a summary', () => {
   const expected = `a b/pools,1.yaml:7:5: error: IPAddressPool lan spec.addresses[0]: 100% of it, twice [poolOverlap]
   7 |   - 192.0.2.0/24
     |     ^
@@ -55,7 +55,7 @@ test('text', () => {
   assert.equal(formatText(NOTHING), 'no problems in 3 objects\n')
 })
 
-test('json', () => {
+test('formatJson prints each problem with its position, and the error and warning counts', () => {
   const place = { file: 'a b/pools,1.yaml', line: 7, column: 5 }
   const rows = [
     { severity: 'error', ...LAN, field: OVERLAP.field, code: 'poolOverlap', message: OVERLAP.message, ...place },
@@ -76,7 +76,7 @@ test('json', () => {
   assert.deepEqual(JSON.parse(formatJson(NOTHING)), { problems: [], errors: 0, warnings: 0 })
 })
 
-test('github: what divides properties and lines is escaped', () => {
+test('formatGithub prints workflow commands with separators escaped', () => {
   assert.equal(
     formatGithub(FINDINGS),
     '::error file=a b/pools%2C1.yaml,line=7,col=5,title=poolOverlap::IPAddressPool lan spec.addresses[0]: 100%25 of it, twice\n' +
@@ -92,7 +92,7 @@ const at = (uri: string, startLine: number, startColumn: number) => [
   { physicalLocation: { artifactLocation: { uri }, region: { startLine, startColumn } } },
 ]
 
-test('sarif', () => {
+test('formatSarif prints a SARIF 2.1.0 log with rules and result locations', () => {
   const rules = [rule('duplicateKey', 'duplicate key'), rule('poolOverlap', 'pool overlap')]
   const text = 'IPAddressPool lan spec.addresses[0]: 100% of it, twice'
   const results = [
@@ -120,11 +120,14 @@ test('sarif', () => {
   assert.deepEqual(JSON.parse(formatSarif(NOTHING)).runs[0].results, [])
 })
 
-/** Requirements of SARIF 2.1.0 for the objects that we write and for their values. */
+/** Requirements of SARIF 2.1.0 for the emitted objects and their values. */
 const SARIF_LAWS: readonly (readonly [string, (run: SarifRun) => boolean])[] = [
   ['§3.14.6: a run has a tool', ({ tool }) => typeof tool.driver === 'object'],
   ['§3.19.8: a driver has a name', ({ tool }) => tool.driver.name !== ''],
-  ['§3.19.12: semanticVersion is one', ({ tool }) => /^\d+\.\d+\.\d+(?:-[\w.]+)?$/.test(tool.driver.semanticVersion)],
+  [
+    '§3.19.12: semanticVersion is a valid semantic version',
+    ({ tool }) => /^\d+\.\d+\.\d+(?:-[\w.]+)?$/.test(tool.driver.semanticVersion),
+  ],
   ['§3.49.3: each rule has an id', ({ tool }) => tool.driver.rules.every(({ id }) => id !== '')],
   [
     '§3.19.23: rules are distinct',
@@ -135,24 +138,24 @@ const SARIF_LAWS: readonly (readonly [string, (run: SarifRun) => boolean])[] = [
     ({ results }) => results.every(({ message }) => message.text !== ''),
   ],
   [
-    '§3.27.6: ruleIndex leads to the rule of ruleId',
+    '§3.27.6: ruleIndex refers to the rule named by ruleId',
     ({ results, tool }) => results.every(({ ruleId, ruleIndex }) => tool.driver.rules[ruleIndex]?.id === ruleId),
   ],
   [
-    '§3.27.10: level is one of four',
+    '§3.27.10: level is none, note, warning or error',
     ({ results }) => results.every(({ level }) => ['none', 'note', 'warning', 'error'].includes(level)),
   ],
   [
-    '§3.14.17: columnKind is one of two',
+    '§3.14.17: columnKind is utf16CodeUnits or unicodeCodePoints',
     ({ columnKind }) => ['utf16CodeUnits', 'unicodeCodePoints'].includes(columnKind),
   ],
   [
-    '§3.4.3: uri is a reference of RFC 3986',
+    '§3.4.3: uri is an RFC 3986 URI reference',
     (run) =>
       placesOf(run).every(({ artifactLocation: { uri } }) => URL.canParse(uri, 'file:///') && !/[ \\]/.test(uri)),
   ],
   [
-    '§3.30.5, §3.30.6: lines and columns count from 1',
+    '§3.30.5, §3.30.6: lines and columns are 1-based',
     (run) => placesOf(run).every(({ region }) => !region || (region.startLine >= 1 && region.startColumn >= 1)),
   ],
 ]
@@ -183,7 +186,7 @@ const SARIF_LOGS: Record<string, Findings> = {
 }
 for (const [name, findings] of Object.entries(SARIF_LOGS)) {
   for (const [law, holds] of SARIF_LAWS) {
-    test(`sarif ${name}: ${law}`, () => {
+    test(`formatSarif output ${name} satisfies SARIF ${law}`, () => {
       const { version, runs }: { version: string; runs: SarifRun[] } = JSON.parse(formatSarif(findings))
       assert.equal(version, '2.1.0')
       assert.equal(runs.length, 1)
@@ -192,34 +195,49 @@ for (const [name, findings] of Object.entries(SARIF_LOGS)) {
   }
 }
 
-test('sarif names a file by its URI where the path is absolute', () => {
+test('formatSarif converts an absolute path to a file URI', () => {
   const text = formatSarif({ ...FINDINGS, problems: [{ ...OVERLAP, file: '/a b/x.yaml' }] })
   assert.match(text, /"uri": "file:\/\/\/a%20b\/x\.yaml"/)
 })
 
 const LINES: readonly (readonly [string, string, number, string])[] = [
-  ['a tab keeps the mark in its place', 'a:\tb', 4, '  7 | a: b\n    |    ^\n'],
-  ['a line of 100 is shown whole', 'x'.repeat(100), 100, `  7 | ${'x'.repeat(100)}\n    | ${' '.repeat(99)}^\n`],
+  ['keeps the caret aligned after a tab', 'a:\tb', 4, '  7 | a: b\n    |    ^\n'],
   [
-    'of a longer line what is around the place',
+    'shows a line of 100 characters in full',
+    'x'.repeat(100),
+    100,
+    `  7 | ${'x'.repeat(100)}\n    | ${' '.repeat(99)}^\n`,
+  ],
+  [
+    "trims a longer line to the part around the problem's column",
     `${'x'.repeat(500)}y${'z'.repeat(500)}`,
     501,
     `  7 | …${'x'.repeat(40)}y${'z'.repeat(59)}…\n    | ${' '.repeat(41)}^\n`,
   ],
-  ['a password is masked', '  password: "s3cr3t, x"', 3, `  7 |   password: ${'*'.repeat(11)}\n    |   ^\n`],
-  ['the same in JSON', '{"password":"s3cr3t"}', 2, `  7 | {"password":${'*'.repeat(9)}\n    |  ^\n`],
-  ['the name of a Secret is none', '  passwordSecret: {name: x}', 3, '  7 |   passwordSecret: {name: x}\n    |   ^\n'],
-  ['a password in its place is', '  passwordSecret: s3cr3t', 3, `  7 |   passwordSecret: ******\n    |   ^\n`],
-  ['nothing that a terminal acts on', 'a: \u009b31m\u202e', 1, '  7 | a: \ufffd31m\ufffd\n    | ^\n'],
+  ['redacts a password in YAML', '  password: "s3cr3t, x"', 3, `  7 |   password: ${'*'.repeat(11)}\n    |   ^\n`],
+  ['redacts a password in JSON', '{"password":"s3cr3t"}', 2, `  7 | {"password":${'*'.repeat(9)}\n    |  ^\n`],
+  [
+    'does not redact the Secret name in passwordSecret',
+    '  passwordSecret: {name: x}',
+    3,
+    '  7 |   passwordSecret: {name: x}\n    |   ^\n',
+  ],
+  [
+    'redacts a plain string given as passwordSecret',
+    '  passwordSecret: s3cr3t',
+    3,
+    `  7 |   passwordSecret: ******\n    |   ^\n`,
+  ],
+  ['replaces terminal control characters', 'a: \u009b31m\u202e', 1, '  7 | a: \ufffd31m\ufffd\n    | ^\n'],
 ]
 for (const [name, line, column, expected] of LINES) {
-  test(`text: ${name}`, () => {
+  test(`formatText source excerpt ${name}`, () => {
     const text = formatText({ problems: [{ ...OVERLAP, column }], objects: 1, others: 0, lineOf: () => line })
     assert.equal(text.slice(text.indexOf('\n') + 1, text.indexOf('\n\n') + 1), expected)
   })
 }
 
-test('text: no line of a Secret is shown', () => {
+test('formatText never shows the source lines of a Secret', () => {
   const object = { kind: 'Secret', namespace: 'metallb-system', name: 'bgp' }
   const text = formatText({
     problems: [{ ...OVERLAP, object }],

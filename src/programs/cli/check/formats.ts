@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The output formats of `check`. */
+/** Implements the output formats of `check`: text, JSON, SARIF and GitHub Actions annotations. */
 import { isAbsolute, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Problem } from '../../../lib/problem.ts'
@@ -16,11 +16,13 @@ export const FORMATS: Readonly<Record<OutputFormat, Format>> = {
   github: formatGithub,
 }
 
-/** Of a longer line, only the part around the place is shown. */
+/** Maximum width of a source excerpt. Longer lines are trimmed to the part around the problem's column. */
 const WIDTH = 100
 const BEFORE = 40
 
-/** For people: problems as compilers print them, so that editors find the places. */
+/**
+ * Formats problems as human-readable compiler-style diagnostics (`file:line:column`), so that editors can jump to them.
+ */
 function formatText({ problems, objects, others, lineOf }: Findings): string {
   const blocks = problems.map((problem) => `${headline(problem)}\n${excerpt(problem, lineOf)}`)
   return `${blocks.join('\n')}${blocks.length > 0 ? '\n' : ''}${sum(problems, objects)}${passedOver(others)}\n`
@@ -44,7 +46,7 @@ function excerpt({ object, file, line, column = 1 }: Problem, lineOf: Findings['
   return `  ${margin} | ${shown}\n  ${' '.repeat(margin.length)} | ${mark}^\n`
 }
 
-/** Hides passwords, because the output stays in the logs of CI jobs. */
+/** Redacts passwords in a source line, because the output is retained in CI logs. */
 function masked(line: string): string {
   const secret = /(\bpassword(?:["']?\s*:\s*|Secret["']?\s*:\s*(?=[^\s{])))(.+)/i
   return line.replace(secret, (_, key: string, rest: string) => key + '*'.repeat(rest.length))
@@ -61,7 +63,10 @@ function passedOver(others: number): string {
   return `; ${others === 1 ? 'a document that is no Kubernetes object was' : `${others} documents that are no Kubernetes objects were`} passed over`
 }
 
-/** For programs: one JSON object with the problems. Without a place, `file` is '', `line` and `column` are 0. */
+/**
+ * Formats problems as one JSON object. For a problem without a source position, `file` is '' and `line` and `column`
+ * are 0.
+ */
 function formatJson({ problems }: Findings): string {
   const rows = problems.map(({ severity, object, field, code, message, file = '', line = 0, column = 0 }) => {
     return { severity, ...object, field, code, message, file, line, column }
@@ -71,13 +76,16 @@ function formatJson({ problems }: Findings): string {
 
 const SCHEMA = 'https://docs.oasis-open.org/sarif/sarif/v2.1.0/os/schemas/sarif-schema-2.1.0.json'
 
-/** For code scanners: SARIF 2.1.0 (OASIS standard), one log with one run. `rules` are the codes that occur, in alphabetical order. */
+/**
+ * Formats problems as a SARIF 2.1.0 (OASIS) log with a single run, for code scanning tools. `rules` lists the reported
+ * codes in alphabetical order.
+ */
 function formatSarif({ problems }: Findings): string {
   const codes = [...new Set(problems.map(({ code }) => code))].toSorted()
   const indexes = new Map(codes.map((code, index) => [code, index]))
   const run = {
     tool: { driver: { name: 'metallb', semanticVersion: VERSION, rules: codes.map(ruleOf) } },
-    columnKind: 'utf16CodeUnits', // §3.14.17: the unit of our columns
+    columnKind: 'utf16CodeUnits', // This is the unit of the reported columns (SARIF §3.14.17).
     results: problems.map((problem) => resultOf(problem, indexes.get(problem.code) ?? -1)),
   }
   return json({ $schema: SCHEMA, version: '2.1.0', runs: [run] })
@@ -101,14 +109,20 @@ function resultOf(problem: Problem, ruleIndex: number): object {
   }
 }
 
-/** §3.4.3: a relative reference, which the reader resolves against the checkout, or a file URI. */
+/**
+ * Converts a path to a SARIF artifact URI (SARIF §3.4.3): a relative reference, which the consumer resolves against the
+ * checkout, or a file URI.
+ */
 function uriOf(file: string): string {
   if (file === '-') return 'stdin'
   if (isAbsolute(file)) return pathToFileURL(file).href
   return file.split(sep).map(encodeURIComponent).join('/')
 }
 
-/** For GitHub Actions: workflow commands, which become annotations at the changed lines. Empty if there are no problems. */
+/**
+ * Formats problems as GitHub Actions workflow commands, which appear as annotations on the changed lines. Returns an
+ * empty string if there are no problems.
+ */
 function formatGithub({ problems }: Findings): string {
   return problems.map((problem) => `${commandOf(problem)}\n`).join('')
 }
@@ -120,12 +134,12 @@ function commandOf(problem: Problem): string {
   return `::${severity} ${given.join(',')}::${data(sentenceOf(problem))}`
 }
 
-/** Escapes the characters that the runner decodes in a message. */
+/** Escapes the characters that the GitHub Actions runner decodes in the message of a workflow command. */
 function data(text: string): string {
   return text.replaceAll('%', '%25').replaceAll('\r', '%0D').replaceAll('\n', '%0A')
 }
 
-/** In a property, the separators of properties are escaped, too. */
+/** Escapes a property value of a workflow command, including the separators `:` and `,`. */
 function property(text: string): string {
   return data(text).replaceAll(':', '%3A').replaceAll(',', '%2C')
 }

@@ -23,44 +23,72 @@ const one = globalService('web', { address: '203.0.113.10' })
 const GLOBAL = 'GlobalService/web'
 
 const CASES: readonly Case[] = [
-  ['all is there', [one, web(), shared, bgp('b')], []],
-  ['no Service', [one, shared, bgp('b')], [`${GLOBAL} metadata.name memberMissing`]],
   [
-    'a Service of this name in another namespace',
+    'check accepts a GlobalService with a Service, a shared pool and a BGPAdvertisement',
+    [one, web(), shared, bgp('b')],
+    [],
+  ],
+  [
+    'check warns about a GlobalService without a Service',
+    [one, shared, bgp('b')],
+    [`${GLOBAL} metadata.name memberMissing`],
+  ],
+  [
+    'check warns about a GlobalService whose Service is in another namespace',
     [one, core('Service', 'web', { spec: {} }), shared, bgp('b')],
     [`${GLOBAL} metadata.name memberMissing`],
   ],
   [
-    'a Service of another type',
+    'check warns about a GlobalService whose Service is not a LoadBalancer',
     [one, web({ type: 'ClusterIP' }), shared, bgp('b')],
     [`${GLOBAL} metadata.name memberWithoutAddress`],
   ],
-  ['another pool', [one, web(), poolOf('lan', ['192.0.2.0/24']), bgp('b')], [`${GLOBAL} spec.address addressInNoPool`]],
   [
-    'a pool of this cluster alone',
+    'check warns about a GlobalService address outside all pools',
+    [one, web(), poolOf('lan', ['192.0.2.0/24']), bgp('b')],
+    [`${GLOBAL} spec.address addressInNoPool`],
+  ],
+  [
+    'check warns about a GlobalService address in a pool that is not marked as shared',
     [one, web(), poolOf('lan', ['203.0.113.0/24']), bgp('b')],
     [`${GLOBAL} spec.address poolNotShared`],
   ],
-  ['an annotation with another value', [one, web(), marked('yes'), bgp('b')], [`${GLOBAL} spec.address poolNotShared`]],
-  ['only Layer 2', [one, web(), shared, l2('l')], [`${GLOBAL} spec.address needsBgp`]],
   [
-    'BGP for another pool',
+    'check treats a pool as not shared unless its shared annotation is "true"',
+    [one, web(), marked('yes'), bgp('b')],
+    [`${GLOBAL} spec.address poolNotShared`],
+  ],
+  [
+    'check warns about a GlobalService address that has only an L2Advertisement',
+    [one, web(), shared, l2('l')],
+    [`${GLOBAL} spec.address needsBgp`],
+  ],
+  [
+    'check warns about a GlobalService address when the BGPAdvertisement selects another pool',
     [one, web(), shared, bgp('b', { ipAddressPools: ['lan'] })],
     [`${GLOBAL} spec.address needsBgp`],
   ],
   [
-    'a shared pool for any Service',
+    'check warns about a shared pool with autoAssign enabled',
     [marked('true', true)],
     ['IPAddressPool/anycast spec.autoAssign sharedPoolAssigns'],
   ],
-  ['no pools at all', [one], []],
-  ['no address', [globalService('web'), web(), poolOf('lan', ['192.0.2.0/24']), l2('l')], []],
+  ['check skips the GlobalService validates when the manifests contain no pools', [one], []],
   [
-    'the family of the Service is another one',
+    'check accepts a GlobalService without an address',
+    [globalService('web'), web(), poolOf('lan', ['192.0.2.0/24']), l2('l')],
+    [],
+  ],
+  [
+    'check warns when the GlobalService address and the Service have different IP families',
     [one, web({ ipFamilies: ['IPv6'] }), shared, bgp('b')],
     ['Service/web spec.type familyMismatch'],
   ],
-  ['a mistake', [globalService('web', { address: 'web.example.com' }), web()], [`error ${GLOBAL} spec.address schema`]],
+  [
+    'check reports a schema error for a GlobalService address that is not an IP address',
+    [globalService('web', { address: 'web.example.com' }), web()],
+    [`error ${GLOBAL} spec.address schema`],
+  ],
 ]
 const CODES = [
   'memberMissing',
@@ -74,7 +102,7 @@ const CODES = [
 ]
 testCases(collectProblems, CODES, { cases: CASES })
 
-test('the warning about a pool says what to set', () => {
+test('the poolNotShared warning names the annotation to set', () => {
   const found = collectProblems(asFiles([one, web(), poolOf('lan', ['203.0.113.0/24']), bgp('b')]), OPTIONS)
   const { message = '' } = found.find(({ code }) => code === 'poolNotShared') ?? {}
   assert.match(

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * GlobalServices with an address that this cluster would not announce, and pools that clusters share by mistake. Says
- * nothing if the files have no pools.
+ * Checks for GlobalServices whose address this cluster would not announce, and for shared pools that could assign one
+ * address in several clusters. Reports nothing if the manifests contain no pools.
  */
 
 import { metallbObjects, type Subject, type WarningWords, warning } from '../../../advice/warnings/subject.ts'
@@ -15,7 +15,7 @@ import { SHARED } from '../../../model/fleet.ts'
 import type { IPAddressPoolSpec } from '../../../model/resources.generated.ts'
 import { globalServicesIn } from '../global-services.ts'
 
-/** Warnings about shared pools, then about GlobalServices, each in the order of the files. */
+/** Yields warnings for shared pools and then for GlobalServices, each in manifest order. */
 export function* globalServiceWarnings(subject: Subject): Generator<Problem> {
   const { objects, draft, unusable } = subject
   if (draft.model.pools.length === 0 || unusable.has('IPAddressPool')) return
@@ -36,7 +36,10 @@ export function* globalServiceWarnings(subject: Subject): Generator<Problem> {
   }
 }
 
-/** As the fleet controller says it. Why a LoadBalancer gets no address is the subject of requests.ts. */
+/**
+ * Checks the Service that backs a GlobalService, using the fleet controller's messages. Allocation failures of a
+ * LoadBalancer Service are reported separately by `requestWarnings`.
+ */
 function memberProblem(service: GlobalService, member: KubeObject | null): MemberProblem | null {
   const type = textAt(member?.spec, 'type') || 'ClusterIP'
   if (member && type === 'LoadBalancer') return null
@@ -71,7 +74,7 @@ const ASSIGNS: WarningWords = {
     'other clusters give out these addresses, too, so different Services could get the same one; set autoAssign: false',
 }
 
-/** Whether Services get addresses of the pool without asking for them. */
+/** Returns true if the IPAddressPool assigns addresses to Services that do not request it (`spec.autoAssign`). */
 function assigns({ spec }: KubeObject): boolean {
   return ((spec ?? {}) as Partial<IPAddressPoolSpec>).autoAssign !== false
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb check --cluster`: judges files as a change of what runs in a cluster. */
+/** Implements `metallb check --cluster`, which validates manifests as a change to the objects in a live cluster. */
 
 import { warning } from '../../../advice/warnings/subject.ts'
 import { hasCode } from '../../../kube/api.ts'
@@ -24,13 +24,16 @@ import { type CollectOptions, collectProblems } from './collect.ts'
 
 export type LiveObjects = Readonly<{ objects: readonly KubeObject[]; namespace: string }>
 
-/** Reads what the rules need, with the kubeconfig or else the own Pod's credentials. Throws Fault. */
+/**
+ * Lists the cluster objects that the validation rules need, using the kubeconfig if one is given and in-cluster
+ * credentials otherwise. Throws an OperationalError if a request fails.
+ */
 export async function readCluster(flags: Readonly<{ kubeconfig: string; namespace: string }>): Promise<LiveObjects> {
   const { api, namespace } = await openApi('controller', flags)
   const lists = [SERVICES, NODES, NAMESPACES, SERVICE_CIDRS, SECRETS, ADDRESS_RESERVATIONS, ...CONFIGURATION].map(
     async (resource) => {
       return await listLive(askFor(api), resource, resource === SERVICES ? '' : namespace).catch((thrown: unknown) => {
-        // Before Kubernetes 1.33, and with MetalLB's definitions.
+        // ServiceCIDRs do not exist before Kubernetes 1.33, and AddressReservations do not exist with MetalLB's CRDs.
         if ((resource === SERVICE_CIDRS || resource === ADDRESS_RESERVATIONS) && hasCode(thrown, 'notFound')) return []
         throw thrown
       })
@@ -43,7 +46,10 @@ export async function readCluster(flags: Readonly<{ kubeconfig: string; namespac
   return { objects, namespace }
 }
 
-/** The problems of the files' objects, and those that the files would cause for others. Pure. */
+/**
+ * Returns the problems of the objects in the manifests, and the new problems that applying them would cause for live
+ * objects. Performs no I/O.
+ */
 export function problemsBeside(
   files: ManifestObjects,
   live: readonly KubeObject[],

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Files in, text and exit status out; also objects from several files, and the real command. */
+/** Tests `check` from input files to output and exit code, including references between objects and the real binary. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -44,28 +44,32 @@ const SECRET = metallb(
   '{myASN: 64500, peerASN: 64501, peerAddress: 198.51.100.1, passwordSecret: {name: bgp}}',
 )
 
-/** Name, file, expected `line:column severity code` in order. */
+/** Test cases: name, file content, and the expected problems in order as `line:column severity code`. */
 const CASES: readonly (readonly [string, string, readonly string[]])[] = [
   ['nothing', '', ['0:0 warning nothingFound']],
-  ['a pool alone', POOL, ['4:3 warning unadvertisedPool']],
+  ['check warns about a pool without an advertisement', POOL, ['4:3 warning unadvertisedPool']],
   [
-    'what another file may bring is a warning: profile and alias',
+    'check only warns about a missing BFDProfile and community alias, which another file may define',
     POOL + PEER + TO_PEER,
     ['11:65 warning unknownBfdProfile', '17:22 warning unknownCommunity'],
   ],
-  ['and a Secret', POOL + SECRET + metallb('BGPAdvertisement', 'b', '{}'), ['11:82 warning unknownSecret']],
   [
-    'a pool in error is not missing, nor is it unadvertised',
+    'check only warns about a missing Secret, which another file may define',
+    POOL + SECRET + metallb('BGPAdvertisement', 'b', '{}'),
+    ['11:82 warning unknownSecret'],
+  ],
+  [
+    'check does not report an invalid pool as missing or unadvertised',
     metallb('IPAddressPool', 'lan', '{addresses: 7}') + metallb('L2Advertisement', 'l', '{ipAddressPools: [lan]}'),
     ['5:8 error schema'],
   ],
   [
-    'an advertisement in error may be for the pool',
+    'check does not report a pool as unadvertised when an invalid advertisement may select it',
     POOL + metallb('L2Advertisement', 'l', '{ipAddressPools: 7}'),
     ['11:8 error schema'],
   ],
   [
-    'rules of the model and rules of check, all at once',
+    'check reports configuration errors and lint warnings in one run',
     metallb('IPAddressPool', 'lan', '{addresses: [192.0.2.9]}') + PEER,
     [
       '4:3 warning unadvertisedPool',
@@ -75,34 +79,42 @@ const CASES: readonly (readonly [string, string, readonly string[]])[] = [
     ],
   ],
   [
-    'a forgotten ---',
+    'check warns about duplicate keys when a --- separator is missing',
     POOL.replace('---\n', '') + metallb('L2Advertisement', 'l', '{}'),
     ['6:1 warning duplicateKey', '9:3 warning advertisesNoPool'],
   ],
   [
-    'a Service with a broken field',
+    'check reports a Service field with an invalid value',
     'apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec: {type: LoadBalancer, externalTrafficPolicy: Foo}\n',
     ['4:28 error schema'],
   ],
   [
-    'annotations beside metadata, which kubectl refuses',
+    'check rejects annotations outside metadata, as kubectl does',
     `${POOL}${metallb('L2Advertisement', 'l', '{}')}apiVersion: v1\nkind: Service\nmetadata: {name: s}\nannotations: {metallb.io/address-pool: lan}\nspec: {type: LoadBalancer, ports: [{port: 80}]}\n`,
     ['16:1 error unknownField'],
   ],
   [
-    'misspelt fields of a Service and of its ports',
+    'check reports misspelled fields in a Service and its ports',
     `apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec:\n  type: LoadBalancer\n  loadBalancerIp: 192.0.2.1\n  ports: [{port: 80, protocl: TCP}]\n`,
     ['6:3 error unknownField', '7:22 error unknownField'],
   ],
   [
-    'what only Kubernetes judges',
+    'check does not report Service errors that only the API server validates',
     'apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec: {type: LoadBalancer, ports: [{port: 80}, {port: 81}]}\n',
     [],
   ],
-  ['a kind of before', metallb('AddressPool', 'lan', '{protocol: layer2}'), ['2:1 error unknownKind']],
-  ['no YAML', '- metallb.io: [', ['1:16 error notYaml']],
-  ['nothing at all', '# to be written\n---\n', ['0:0 warning nothingFound']],
-  ['nothing of ours', 'apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: d}\n', []],
+  [
+    'check rejects the obsolete AddressPool kind',
+    metallb('AddressPool', 'lan', '{protocol: layer2}'),
+    ['2:1 error unknownKind'],
+  ],
+  ['check reports invalid YAML', '- metallb.io: [', ['1:16 error notYaml']],
+  ['check warns about a file that contains only comments', '# to be written\n---\n', ['0:0 warning nothingFound']],
+  [
+    'check accepts a file that contains only objects unrelated to MetalLB',
+    'apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: d}\n',
+    [],
+  ],
 ]
 for (const [name, text, expected] of CASES) {
   test(name, () =>
@@ -118,13 +130,13 @@ for (const [name, text, expected] of CASES) {
   )
 }
 
-test('a network that is no prefix is a Fault that says what to write', async () => {
+test('check rejects an invalid --pod-network with an error that shows the expected format', async () => {
   await assert.rejects(check([join(ROOT, 'examples')], { ...OPTIONS, podNetwork: ['10.244'] }), (thrown) => {
     return thrown instanceof Fault && /--pod-network "10\.244" is no prefix; write one/.test(thrown.message)
   })
 })
 
-test('more problems of one sort than help are counted', () =>
+test('check lists at most 100 similar problems and counts the rest', () =>
   within(metallb('IPAddressPool', 'lan', `{addresses: [${'x,'.repeat(150)}]}`), async (file) => {
     const { text } = await check([file], OPTIONS)
     assert.equal(text.match(/\[invalidAddress\]/g)?.length, 100)
@@ -136,48 +148,66 @@ function run(args: readonly string[], input = ''): { status: number | null; stdo
 }
 
 for (const name of ['basics', 'basics-bgp', 'basics-health', 'basics-ingress', 'basics-interface']) {
-  test(`examples/${name} is clean`, () => {
+  test(`check --strict finds no problems in examples/${name}`, () => {
     const { status, stdout } = run(['--strict', `examples/${name}`])
     assert.match(stdout, /^no problems in \d+ objects?\n$/)
     assert.equal(status, 0)
   })
 }
 
-/** Name, arguments, stdin, exit status, expected stdout or stderr. */
+/** Test cases: name, arguments, stdin, exit code, and the expected stdout or stderr. */
 const COMMANDS: readonly (readonly [string, readonly string[], string, number, RegExp])[] = [
-  ['an error', ['-'], '- metallb.io: [', 1, /^-:1:16: error: .*\[notYaml\]\n {2}1 \| - metallb.io: \[\n/],
-  ['a warning', ['-'], POOL, 0, /^-:4:3: warning: .*\n1 warning in 1 object\n$/s],
-  ['a warning with --strict', ['--strict', '-'], POOL, 1, /1 warning/],
-  ['a format', ['-o', 'github', '-'], POOL, 0, /^::warning file=-,line=4,col=3,title=unadvertisedPool::/],
-  ['a network', ['--pod-network', '192.0.2.0/28', '-'], POOL, 0, /\[poolOverlapsNetwork\]/],
   [
-    'a namespace',
+    'exits with 1 on an error',
+    ['-'],
+    '- metallb.io: [',
+    1,
+    /^-:1:16: error: .*\[notYaml\]\n {2}1 \| - metallb.io: \[\n/,
+  ],
+  ['exits with 0 on a warning', ['-'], POOL, 0, /^-:4:3: warning: .*\n1 warning in 1 object\n$/s],
+  ['exits with 1 on a warning with --strict', ['--strict', '-'], POOL, 1, /1 warning/],
+  [
+    'prints the format selected with -o',
+    ['-o', 'github', '-'],
+    POOL,
+    0,
+    /^::warning file=-,line=4,col=3,title=unadvertisedPool::/,
+  ],
+  [
+    'reports a pool that overlaps --pod-network',
+    ['--pod-network', '192.0.2.0/28', '-'],
+    POOL,
+    0,
+    /\[poolOverlapsNetwork\]/,
+  ],
+  [
+    'reports objects outside --namespace',
     ['--namespace', 'lb', '-'],
     POOL.replace('lan', 'lan\n  namespace: metallb-system'),
     1,
     /wrongNamespace/,
   ],
-  ['no path', [], '', 2, /^metallb check: expected PATH\.\.\., got none\n/],
+  ['exits with 2 without a path', [], '', 2, /^metallb check: expected PATH\.\.\., got none\n/],
   [
-    'a path that does not exist',
+    'exits with 2 for a path that does not exist',
     ['no/such/path'],
     '',
     2,
     /^metallb check: cannot read no\/such\/path: it does not exist\n$/,
   ],
   [
-    'a format that does not exist',
+    'exits with 2 for an unknown output format',
     ['-o', 'xml', '-'],
     '',
     2,
     /--output is "xml", which is not one of text, json, sarif, github/,
   ],
-  ['a flag that does not exist', ['--fast', '-'], '', 2, /there is no flag --fast/],
-  ['a network that is none', ['--pod-network', 'x', '-'], '', 2, /--pod-network "x" is no prefix/],
+  ['exits with 2 for an unknown flag', ['--fast', '-'], '', 2, /there is no flag --fast/],
+  ['exits with 2 for an invalid --pod-network', ['--pod-network', 'x', '-'], '', 2, /--pod-network "x" is no prefix/],
   ['help', ['--help'], '', 0, /^Usage: metallb check/],
 ]
 for (const [name, args, input, status, said] of COMMANDS) {
-  test(`the command: ${name}`, () => {
+  test(`metallb check ${name}`, () => {
     const result = run(args, input)
     assert.match(status === 2 ? result.stderr : result.stdout, said)
     assert.equal(status === 2 ? result.stdout : result.stderr, '')
@@ -185,7 +215,7 @@ for (const [name, args, input, status, said] of COMMANDS) {
   })
 }
 
-test('check and simulate agree that objects in another namespace count only with --namespace', () => {
+test('check and simulate both warn about objects in another namespace unless --namespace is set', () => {
   const input = POOL.replace('lan', 'lan\n  namespace: lb')
   const complains = (...args: readonly string[]) => {
     const { stdout } = spawnSync(join(ROOT, 'bin/metallb'), [...args, '-'], { input, encoding: 'utf8' })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb check PATH…`: reports all problems in these files at once. */
+/** Implements `metallb check PATH…`, which validates manifests and reports all problems in one run. */
 import type { CheckCode } from '../../../advice/warnings/codes.ts'
 import type { ClusterNetwork } from '../../../advice/warnings/subject.ts'
 import { parseCidr, rangeOf } from '../../../lib/prefix.ts'
@@ -16,21 +16,24 @@ import { countsOf, type OutputFormat } from './report.ts'
 
 export type CheckOptions = Readonly<{
   output: OutputFormat
-  /** Warnings also cause exit status 1. */
+  /** If true, warnings also cause exit code 1. */
   strict: boolean
-  /** Namespace of the metallb.io objects that count; undefined: the one that the files use. */
+  /** Namespace in which metallb.io objects take effect. If undefined, it is detected from the manifests. */
   namespace?: string
   lbClass: readonly string[]
-  /** CIDRs. */
+  /** Pod CIDRs from --pod-network. `serviceNetwork` holds the Service CIDRs in the same form. */
   podNetwork: readonly string[]
   serviceNetwork: readonly string[]
-  /** Either makes it check the files together with the objects of a cluster. */
+  /** If `cluster` or `kubeconfig` is set, the manifests are validated together with the objects of a live cluster. */
   cluster?: boolean
   kubeconfig?: string
   stdinName?: string
 }>
 
-/** Returns the output and the exit status. Throws Fault if arguments are invalid or files cannot be read. */
+/**
+ * Runs `metallb check` on the given paths and returns the formatted report and the exit code. Throws an
+ * OperationalError if an argument is invalid or a path cannot be read.
+ */
 export async function check(paths: readonly string[], options: CheckOptions): Promise<Printout> {
   const { lbClass: classes, cluster: isInPod = false, kubeconfig = '', stdinName = '-' } = options
   const networks = [...networksOf('Pod', options.podNetwork), ...networksOf('Service', options.serviceNetwork)]
@@ -65,8 +68,9 @@ export async function check(paths: readonly string[], options: CheckOptions): Pr
 }
 
 /**
- * `simulate` and the daemons take no object from another namespace without --namespace. One warning says so, and the
- * objects are checked all the same: MetalLB may well run there.
+ * Returns a single warning that all metallb.io objects are outside metallb-system, where `simulate` and the daemons
+ * ignore them unless --namespace is set. The objects are still validated, because MetalLB may be installed in that
+ * namespace.
  */
 function allElsewhere({ entries, locate }: ManifestObjects): readonly Problem[] {
   const object = entries.find(({ ref }) => METALLB_KINDS.has(ref.kind) && ref.kind !== 'GlobalService')?.ref
@@ -84,7 +88,10 @@ function allElsewhere({ entries, locate }: ManifestObjects): readonly Problem[] 
   ]
 }
 
-/** Without this warning, a wrong path would look like valid manifests. */
+/**
+ * Creates the warning that the paths contain no Kubernetes objects. Without it, a wrong path would look like a
+ * successful check.
+ */
 function nothingFound(paths: readonly string[]): Problem {
   const where = paths.map((path) => (path === '-' ? 'stdin' : path)).join(', ')
   const message = `no Kubernetes object was found in ${where}; name files, or directories with *.yaml, *.yml or *.json`

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `check` on whole repositories: files that do not concern it, and files for different clusters. */
+/** Tests `check` on whole repositories, which contain unrelated files and manifests for several clusters. */
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -30,18 +30,21 @@ const CHART = `{{- if .Values.on }}\n${metallb('IPAddressPool', 'name: {{ .Relea
 
 type Files = Readonly<Record<string, string>>
 
-/** Name, files, expected `file:line severity code` in order, number of skipped documents. */
+/**
+ * Placeholders that templating tools substitute later. Each entry of `CASES` below holds a name, the files, the
+ * expected problems in order as `file:line severity code`, and the number of skipped documents.
+ */
 const FILLED_IN_LATER = ['$RANGE', '$FIRST-$LAST', '192.0.2.0/$LENGTH', '$(RANGE)', '<path:a/b#range>', '{{ range }}']
 
 const CASES: readonly (readonly [string, Files, readonly string[], number])[] = [
   [
-    'a pool may overlap the one that it replaces',
+    'check allows a pool to overlap the pool that it replaces',
     { 'pools.yaml': LAN + pool('new, annotations: {metallb.io/replaces: lan}', '192.0.2.0/27') },
     [],
     0,
   ],
   [
-    'what other programs read is counted',
+    'check counts the configuration files of other tools as skipped',
     {
       'apps/Chart.yaml': 'apiVersion: v2\nname: app\n',
       'apps/values.yaml': 'controller: {service: {type: LoadBalancer}}\n',
@@ -55,26 +58,31 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     6,
   ],
   [
-    'what cannot be read and may be ours is an error',
+    'check reports an error for invalid YAML that mentions metallb.io',
     { 'a.yaml': `${LAN}a: [\n  metallb.io/x\n` },
     ['a.yaml:13 error notYaml'],
     0,
   ],
   [
-    'an object of ours without a kind',
+    'check reports a metallb.io object without a kind',
     { 'a.yaml': LAN.replace('kind: L2Advertisement\n', '') },
     ['a.yaml:3 warning unadvertisedPool', 'a.yaml:6 error notAnObject'],
     0,
   ],
   [
-    'a Service of a type that wants no address, whatever is wrong with it',
+    'check ignores errors in a Service that is not a LoadBalancer',
     { 'a.yaml': `${LAN}apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec: {ports: [{port: x}]}\n` },
     [],
     0,
   ],
-  ['a Namespace that two clusters have', { 'a/n.yaml': NAMESPACE, 'b/n.yaml': NAMESPACE, 'a/p.yaml': LAN }, [], 0],
   [
-    'a template of a chart is one warning, and what seems to be missing may be in it',
+    'check accepts the same Namespace in two cluster directories',
+    { 'a/n.yaml': NAMESPACE, 'b/n.yaml': NAMESPACE, 'a/p.yaml': LAN },
+    [],
+    0,
+  ],
+  [
+    'check warns once about Helm templates and does not report objects that they may define as missing',
     {
       'c/templates/a.yaml': CHART,
       'c/templates/b.yaml': CHART,
@@ -85,7 +93,7 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     3,
   ],
   [
-    'values that are filled in later are one warning for each kind, and what they are in is not missing',
+    'check warns once per kind about unsubstituted variables and does not report their objects as missing',
     {
       'p.yaml': `${pool('lan', '"${RANGE}"')}${pool('b', '"${RANGE}"')}${L2.replace('{}', '{ipAddressPools: [lan]}')}`,
       'a.yaml': service('metallb.io/loadBalancerIPs: "${IP}"'),
@@ -94,13 +102,13 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     0,
   ],
   ...FILLED_IN_LATER.map((value): (typeof CASES)[number] => [
-    `${value} is filled in later`,
+    `check treats ${value} as an unrendered placeholder`,
     { 'p.yaml': pool('lan', JSON.stringify(value)) + L2 },
     ['p.yaml:1 warning unrendered'],
     0,
   ]),
   [
-    'a dollar in a password is one',
+    'check treats a dollar sign in a password as a literal',
     {
       'p.yaml': LAN,
       's.yaml': metallb('BGPPeer', 'name: p', '{peerAddress: 192.0.2.99, peerASN: 1, myASN: 2, password: a$B}').replace(
@@ -112,13 +120,13 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     0,
   ],
   [
-    'values in annotations for others do not matter',
+    'check ignores placeholders in unrelated annotations',
     { 'a.yaml': `${LAN}${service('dns/name: "a.${DOMAIN}"')}` },
     [],
     0,
   ],
   [
-    'two clusters with pools of one name, each with a Service that asks for its own',
+    'check accepts two clusters with same-named pools and Services that request addresses from their local pool',
     {
       'clusters/a/p.yaml': LAN,
       'clusters/a/s.yaml': service('metallb.io/loadBalancerIPs: 192.0.2.1'),
@@ -130,7 +138,7 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     0,
   ],
   [
-    'two clusters with folders of their own, each with a peer of its own for one router',
+    'check accepts two cluster directories that each define a BGPPeer for the same router',
     {
       'clusters/a/pools/p.yaml': LAN,
       'clusters/a/peers/p.yaml': peer('a'),
@@ -141,7 +149,7 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     0,
   ],
   [
-    'what is wrong in one of several clusters',
+    'check reports an error in one of several cluster directories',
     {
       'clusters/a/p.yaml': LAN,
       'clusters/b/p.yaml': pool('lan', '198.51.100.0/28') + L2.replace('{}', '{nodeSelectors: 7}'),
@@ -151,7 +159,7 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     0,
   ],
   [
-    'pools of one folder that overlap, beside another cluster',
+    'check reports overlapping pools in one directory as an error when another cluster directory exists',
     {
       'a/p.yaml': LAN + pool('second', '192.0.2.8/29'),
       'b/p.yaml': pool('lan', '198.51.100.0/28') + L2,
@@ -160,20 +168,25 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     0,
   ],
   [
-    'pools of two folders that overlap may be for two clusters',
+    'check only warns about overlapping pools in different directories, which may target different clusters',
     { 'a/p.yaml': LAN, 'b/p.yaml': pool('office', '192.0.2.0/28') + L2.replace('all', 'office') },
     ['b/p.yaml:4 warning poolOverlap'],
     0,
   ],
-  ['an object that one file has twice', { 'a.yaml': LAN + L2 }, ['a.yaml:11 error duplicateObject'], 0],
   [
-    'an object that two files of a folder have may be an example',
+    'check reports an object defined twice in one file as an error',
+    { 'a.yaml': LAN + L2 },
+    ['a.yaml:11 error duplicateObject'],
+    0,
+  ],
+  [
+    'check only warns about an object defined in two files of a directory, because one may be an example',
     { 'a.yaml': LAN, 'b.yaml': L2 },
     ['b.yaml:1 warning duplicateObject'],
     0,
   ],
   [
-    'objects of other kinds, and Services that want no address, may stand anywhere twice',
+    'check ignores duplicates of unrelated kinds and of Services that are not LoadBalancers',
     {
       'a.yaml': LAN + OTHERS,
       'b.yaml': OTHERS + OTHERS,
@@ -182,7 +195,7 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     0,
   ],
   [
-    'what is put together elsewhere is not missing',
+    'check does not report missing references when the files target several clusters',
     {
       'a/p.yaml': pool('lan', '192.0.2.0/28'),
       'b/p.yaml': pool('lan', '192.0.2.0/28'),
@@ -191,9 +204,14 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     [],
     0,
   ],
-  ['what installs MetalLB', { 'a.yaml': LAN + metallb('MetalLB', 'name: metallb', '{}') }, [], 0],
   [
-    'a patch is no object',
+    "check ignores the MetalLB operator's custom resource",
+    { 'a.yaml': LAN + metallb('MetalLB', 'name: metallb', '{}') },
+    [],
+    0,
+  ],
+  [
+    'check skips Kustomize patches',
     {
       'base/p.yaml': LAN,
       'over/kustomization.yaml': 'resources: [../base]\npatches:\n- path: p.yaml\n- patch: |\n    a: b\n',
@@ -203,13 +221,13 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     1,
   ],
   [
-    'MetalLB in another namespace',
+    'check only warns when all metallb.io objects are in another namespace',
     { 'a.yaml': metallb('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}') + L2 },
     ['a.yaml:3 warning wrongNamespace'],
     0,
   ],
   [
-    'MetalLB in another namespace, beside a policy for the usual one',
+    'check only warns about another namespace when a policy merely mentions metallb-system',
     {
       'a.yaml': metallb('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}') + L2,
       'b.yaml':
@@ -219,7 +237,7 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     0,
   ],
   [
-    'a pool that is not where MetalLB is',
+    'check reports an error for a pool outside the namespace in which MetalLB is deployed',
     {
       'a.yaml': metallb('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}'),
       'b.yaml': 'apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: controller\n  namespace: metallb-system\n',
@@ -228,13 +246,13 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     0,
   ],
   [
-    'a pool that was left in the namespace default',
+    'check reports an error for a pool in the default namespace',
     { 'a.yaml': metallb('IPAddressPool', 'name: a, namespace: default', '{addresses: [192.0.2.0/28]}') },
     ['a.yaml:3 error wrongNamespace'],
     0,
   ],
   [
-    'ConfigMaps and Secrets of applications that stand in two files',
+    'check ignores application ConfigMaps and Secrets that are defined in two files',
     {
       'base/all.yaml': LAN,
       'extra/secret.example.yaml':
@@ -246,7 +264,12 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
     [],
     0,
   ],
-  ['nothing but values', { 'values.yaml': 'a: b\n' }, [': warning nothingFound'], 1],
+  [
+    'check warns when a directory contains only Helm values',
+    { 'values.yaml': 'a: b\n' },
+    [': warning nothingFound'],
+    1,
+  ],
 ]
 for (const [name, files, expected, others] of CASES) {
   test(name, async () => {
@@ -271,7 +294,7 @@ for (const [name, files, expected, others] of CASES) {
   })
 }
 
-test('clusters below the working directory are told apart, and each is judged', async () => {
+test('check detects cluster directories under the working directory and validates each separately', async () => {
   const [before, directory] = [process.cwd(), mkdtempSync(join(tmpdir(), 'metallb-repository-'))]
   try {
     for (const folder of ['a', 'b']) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Services that request what they can never get. The controller's own code decides on each Service alone, in an empty
- * ledger, so a refusal there does not end when addresses become free.
+ * Checks for Services whose address requests can never be satisfied. The controller's allocator runs on each Service in
+ * isolation against an empty allocation table, so any error found here would persist even if addresses were freed.
  */
 
 import { bookReservations } from '../../../advice/warnings/reservations.ts'
@@ -25,7 +25,10 @@ import type { IPAddressPoolSpec } from '../../../model/resources.generated.ts'
 import type { Service } from '../../../model/service.ts'
 import { list, quote } from '../../../model/wording.ts'
 
-/** Warnings about the requests of Services, in their order. If two request or hold one address, the later one gets the warning. */
+/**
+ * Yields warnings for unsatisfiable address requests, in Service order. If two Services request or hold the same
+ * address, the later one gets the warning.
+ */
 export function* requestWarnings(subject: Subject): Generator<Problem> {
   const objects = new Map(subject.objects.map((object) => [keyOfObject(object), object]))
   const ledger = ledgerOf(subject)
@@ -46,7 +49,10 @@ export function* requestWarnings(subject: Subject): Generator<Problem> {
   }
 }
 
-/** A ledger with nothing but what Services of other classes have; null if the pools are not known. */
+/**
+ * Builds an allocation table that contains only the addresses of Services with another loadBalancerClass. Returns null
+ * if the pools are not known.
+ */
 export function ledgerOf(subject: Subject): Ledger | null {
   if (!poolsAreKnown(subject)) return null
   const ledger = new Ledger(subject.draft.model.pools)
@@ -54,13 +60,19 @@ export function ledgerOf(subject: Subject): Ledger | null {
   return ledger
 }
 
-/** Whether the pools are known: they may be in other files, and after an error in a pool the result is uncertain. */
+/**
+ * Returns true if the manifests define pools and all of them are valid. Otherwise the pools may be in other files, or
+ * allocation results would be unreliable.
+ */
 function poolsAreKnown({ draft, unusable }: Subject): boolean {
   const wrong = draft.problems.some(({ severity, object }) => severity === 'error' && object.kind === 'IPAddressPool')
   return draft.model.pools.length > 0 && !wrong && !unusable.has('IPAddressPool')
 }
 
-/** Without a ledger, only requests that no cluster can fulfil are refused. */
+/**
+ * Returns the allocation error for the Service, or null if it can get an address. Without an allocation table, only
+ * requests that are invalid in every cluster fail.
+ */
 function refusalOf(service: Service, ledger: Ledger | null): Refusal | null {
   if (!ledger) {
     const { wanted } = requestOf(service)
@@ -71,7 +83,10 @@ function refusalOf(service: Service, ledger: Ledger | null): Refusal | null {
   return refusal
 }
 
-/** Returns a function that tells whether a refusal depends on a Namespace or a reservation that is not in the files. */
+/**
+ * Returns a predicate that reports whether an allocation error depends on a Namespace or AddressReservation that is not
+ * in the manifests.
+ */
 function uncertainty(subject: Subject): (refusal: Refusal, service: Service) => boolean {
   const known = new Set(subject.objects.filter(({ kind }) => kind === 'Namespace').map(({ metadata }) => metadata.name))
   const byLabels = metallbObjects(subject, 'IPAddressPool').some(({ spec }) => {
@@ -85,12 +100,15 @@ function uncertainty(subject: Subject): (refusal: Refusal, service: Service) => 
   }
 }
 
-/** This is reported at the reservation or the GlobalService, which has the address. */
+/**
+ * Returns true if the allocation error is already reported on the AddressReservation or GlobalService that specifies
+ * the address.
+ */
 function isSaidElsewhere({ code }: Refusal, { annotations }: Service): boolean {
   return code === 'invalidReservation' || (code === 'addressInNoPool' && Object.hasOwn(annotations, FLEET_ADDRESS))
 }
 
-/** Returns the field that contains the refused request. */
+/** Returns the path of the Service field that contains the failed request. */
 function fieldOf(service: Service, code: Refusal['code']): string {
   switch (code) {
     case 'unknownFamily':
@@ -118,7 +136,10 @@ function fieldOfAnnotation({ annotations }: Service, name: AnnotationName): stri
   return key === undefined ? undefined : fieldText(['metadata', 'annotations', key])
 }
 
-/** The addresses that the Service asks for or has, without those that it gives up in a move. */
+/**
+ * Returns the addresses that the Service requests or holds, excluding those that are being moved from it to another
+ * Service.
+ */
 function wishesOf({ service, wanted }: Request, ledger: Ledger | null): readonly string[] {
   const addresses = wanted.ok && wanted.ips.length > 0 ? wanted.ips.map(formatIp) : addressesOf(service)
   return addresses.filter((address) => {
@@ -127,7 +148,9 @@ function wishesOf({ service, wanted }: Request, ledger: Ledger | null): readonly
   })
 }
 
-/** Stands for the address of the Service's reservation, if the controller has yet to choose it. */
+/**
+ * Returns a placeholder for the address of the Service's AddressReservation if the controller has not allocated it yet.
+ */
 function unchosenOf({ reservation }: Request, { code }: Refusal): readonly string[] {
   const isOpen = code === 'invalidReservation' && reservation?.addresses.length === 0
   return isOpen ? [`the address of AddressReservation ${reservation.name}`] : []

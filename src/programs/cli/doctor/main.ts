@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb doctor`: everything that is known to go wrong, checked by the controller on this machine. */
+/** Implements `metallb doctor`, which has the local controller check the installation for known problems. */
 
 import type { CheckResult, Examination } from '../../../advice/examine.ts'
 import { concerned, type Finding } from '../../../advice/finding.ts'
@@ -14,7 +14,10 @@ import { count } from '../sections.ts'
 const INDENT = 6
 const MORE_ABOUT_SERVICES = 'metallb explain service NAMESPACE/NAME finds the smallest change that helps.'
 
-/** Prints the result, and sets the exit status: 0 if nothing has to be mended, 2 if something could not be checked. */
+/**
+ * Runs `metallb doctor`. Exits with 0 if there are no problems, 1 if there are any, and 2 if none were found but a
+ * check could not run.
+ */
 export async function main({ output, 'run-dir': runDir, ...flags }: ScreenFlags): Promise<void> {
   const document = await askController<Examination>(runDir, 'doctor')
   const report = reportOf(document, terminalLayout(flags))
@@ -22,8 +25,8 @@ export async function main({ output, 'run-dir': runDir, ...flags }: ScreenFlags)
 }
 
 /**
- * Returns the document for people, with a mark for each check, and below it what is wrong and what mends it. The exit
- * status is for scripts.
+ * Renders the `doctor` report as human-readable text, with a status mark for each check followed by its findings and
+ * their fixes. Also returns the exit code for scripts.
  */
 export function reportOf({ findings, checks, remarks = [] }: Examination, layout: Layout): Printout {
   const shown = new Set<Finding>()
@@ -44,7 +47,10 @@ function sumOf(found: number, unknown: number): string {
   return `${mended}${rest}.`
 }
 
-/** `shown` has the findings that an earlier check has printed, and gets those of this one. */
+/**
+ * Renders one check. `shown` holds the findings that earlier checks have printed, and this check's findings are added
+ * to it.
+ */
 function linesOf(
   { title, unknown, findings: places }: CheckResult,
   { findings, shown }: Readonly<{ findings: readonly Finding[]; shown: Set<Finding> }>,

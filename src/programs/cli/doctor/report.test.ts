@@ -29,7 +29,7 @@ const FULL = {
   fix: '',
 } as const
 
-test('a mark for each check, what is wrong, and the command on a line of its own', () => {
+test('renderDoctorReport prints a status mark per check, its findings, and each fix command on a separate line', () => {
   const document = {
     findings: [STRICT, FULL],
     checks: [
@@ -69,19 +69,19 @@ metallb explain service NAMESPACE/NAME finds the smallest change that helps.
 })
 
 const ENDINGS: readonly (readonly [string, readonly CheckResult[], number, RegExp])[] = [
-  ['all is well', [FINE], 0, /\n\nNothing has to be mended\.\n$/],
-  ['one thing is wrong', [check('a', 'b', { findings: [0] })], 1, /\n1 thing has to be mended\.\n$/],
-  ['something is not known', [FINE, check('a', 'b', { unknown: 'x' })], 2, /mended; 1 check was not possible\.\n$/],
+  ['all checks pass', [FINE], 0, /\n\nNothing has to be mended\.\n$/],
+  ['a check finds a problem', [check('a', 'b', { findings: [0] })], 1, /\n1 thing has to be mended\.\n$/],
+  ['a check cannot run', [FINE, check('a', 'b', { unknown: 'x' })], 2, /mended; 1 check was not possible\.\n$/],
 ]
 for (const [name, checks, status, ending] of ENDINGS) {
-  test(`exit status ${status}: ${name}`, () => {
+  test(`renderDoctorReport returns exit code ${status} when ${name}`, () => {
     const report = reportOf({ findings: status === 1 ? [STRICT] : [], checks }, PLAIN)
     assert.equal(report.status, status)
     assert.match(report.text, ending)
   })
 }
 
-test('text from the cluster cannot move the cursor', () => {
+test('renderDoctorReport escapes terminal control characters in findings', () => {
   const findings = [{ ...FULL, message: 'a\u001b[2Jb', fix: 'c\u001b[2J' }]
   assert.doesNotMatch(reportOf({ findings, checks: [check('a', 'b', { findings: [0] })] }, PLAIN).text, /(?!\n)\p{Cc}/u)
 })

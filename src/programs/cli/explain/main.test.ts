@@ -18,7 +18,7 @@ const CASES: [typed: string, namespace: string, meant: string | RegExp][] = [
   ['web', '', /"web" cannot be explained; there are service, /],
 ]
 for (const [typed, namespace, meant] of CASES) {
-  test(`explain ${typed}${namespace && ` -n ${namespace}`}`, () => {
+  test(`parseExplainTarget resolves or rejects the arguments "${typed}${namespace && ` -n ${namespace}`}"`, () => {
     const words = typed.split(' ')
     if (typeof meant === 'string') assert.equal(Object.values(subjectOf(words, namespace)).join(' '), meant)
     else assert.throws(() => subjectOf(words, namespace), meant)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb explain`: why a Service, an address, a pool, a BGP peer or a node is as it is, and what would help. */
+/**
+ * Implements `metallb explain`, which explains the state of a Service, address, pool, BGP peer or node and suggests a
+ * fix.
+ */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { EXPLAINED_KINDS, type ExplainDocument } from '../../../advice/explain-document.ts'
@@ -16,7 +19,7 @@ const HERE = import.meta.dirname
 const PLACES = [join(HERE, 'errors.md'), join(HERE, '../../../../docs/errors.md')]
 const KINDS = [...EXPLAINED_KINDS, 'code']
 
-/** `words` name the thing; see `subjectOf`. */
+/** Runs `metallb explain`. `args` name the object to explain (see `subjectOf`). */
 export async function main(
   words: readonly string[],
   {
@@ -48,7 +51,7 @@ export async function main(
   show({ text, status: document.isTrouble ? EXIT.refused : EXIT.fine })
 }
 
-/** Other words for the kinds: those of kubectl. */
+/** Maps kubectl resource names and short names to the kinds that `explain` accepts. */
 const SYNONYMS: ReadonlyMap<string, string> = new Map([
   ['svc', 'service'],
   ['ip', 'address'],
@@ -58,8 +61,8 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
 ])
 
 /**
- * Reads `KIND NAME` or `KIND/NAME` as kubectl does. The name of a Service gets `namespace` if it has none. Throws
- * UsageFault.
+ * Parses `KIND NAME` or `KIND/NAME` arguments as kubectl does. A Service name without a namespace is qualified with
+ * `namespace`. Throws a usage error for an unknown kind or a missing name.
  */
 export function subjectOf(words: readonly string[], namespace: string): Readonly<{ kind: string; name: string }> {
   const [typed = '', ...parts] = words.join('/').split('/')
@@ -80,15 +83,18 @@ function adviceOn(word: string, known: readonly string[]): string {
 }
 
 /**
- * The sections of docs/errors.md, which stands beside the bundle, by code: paragraphs of Markdown, without links.
- * Empty where the bundle was copied alone.
+ * Loads docs/errors.md, which is shipped next to the bundle, as a map from error code to Markdown paragraphs without
+ * links. Returns an empty map if the file is missing, as when only the bundle was copied.
  */
 export function readErrorPage(): ReadonlyMap<string, readonly string[]> {
   const path = PLACES.find((place) => existsSync(place))
   return path === undefined ? new Map() : sectionsOf(readFileSync(path, 'utf8'))
 }
 
-/** The same for the text of the page. A section ends with the next heading, and with the next subject (`*IPAddressPool*`). */
+/**
+ * Parses the Markdown of docs/errors.md into paragraphs by error code. A section ends at the next heading or subject
+ * line (such as `*IPAddressPool*`).
+ */
 export function sectionsOf(page: string): ReadonlyMap<string, readonly string[]> {
   const sections = new Map<string, readonly string[]>()
   for (const section of page.split(/^(?=#)/m)) {

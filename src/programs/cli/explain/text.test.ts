@@ -35,7 +35,7 @@ const FULL: ExplainDocument = {
 
 const plain = { width: 72, paint: (_: unknown, text: string) => text }
 
-test('the answer comes first, then what helps, then why', () => {
+test('renderExplanation prints the result, then the suggested fix, then the reasoning', () => {
   const text = textOf(FULL, ['The pools have no free address.', 'Add a range\nto the pool.'], plain)
   assert.equal(
     text,
@@ -65,7 +65,7 @@ ABOUT poolExhausted
   )
 })
 
-test('sections of the page about errors: without headings', () => {
+test('parseErrorReference splits the Markdown by error code and omits headings', () => {
   const page = '# A\n\n## `one`\n\nText.\n\nDo it.\n\n*IPAddressPool*\n\n## `two`\n\nMore.\n\n# B\n\nB.\n'
   assert.deepEqual(
     [...sectionsOf(page)],
@@ -76,6 +76,6 @@ test('sections of the page about errors: without headings', () => {
   )
 })
 
-test('the page of a checkout is found', () => {
+test('loadErrorReference finds docs/errors.md in a source checkout', () => {
   assert.match(readErrorPage().get('poolExhausted')?.join(' ') ?? '', /no free address\. Add a range/)
 })

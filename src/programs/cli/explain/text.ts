@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The document `explain` for people: the answer, what helps, and then how it came to this. */
+/**
+ * Renders the `explain` response as human-readable text: the result, the suggested fix, and the steps that led to the
+ * result.
+ */
 
 import type { ExplainDocument, ExplainStep, Fact } from '../../../advice/explain-document.ts'
 import type { Remedy } from '../../../advice/finding.ts'
@@ -8,13 +11,16 @@ import { commandLines, itemLines, itemOf } from '../finding-text.ts'
 import { type Layout, wrapped } from '../layout.ts'
 import { roughlySince } from '../peers/elapsed.ts'
 
-/** `section` has the paragraphs of docs/errors.md about the code, if there is one. */
+/**
+ * Renders the output of `metallb explain`. `section` holds the paragraphs of docs/errors.md for the response's error
+ * code, if any.
+ */
 export function textOf(document: ExplainDocument, section: readonly string[], layout: Layout): string {
   const { kind, name, answer, isTrouble, code, since, at, steps, history, remedy } = document
   const { width, paint } = layout
   const duration = since === null ? '' : ` (for ${roughlySince(since, Date.parse(at))})`
   const headline = wrapped(`${kind} ${name}: ${printable(answer)}${duration}`, { width, indent: 0 })
-  // The headline has the sentence of the finding with its code already, but not the command.
+  // The headline already contains the message of the finding with this code, but not its command.
   const others = document.findings.filter((finding) => finding.code !== code || (finding.fix !== '' && !remedy))
   const parts = [
     headline.map((line) => paint(isTrouble ? 'bad' : 'good', line)),
@@ -27,7 +33,7 @@ export function textOf(document: ExplainDocument, section: readonly string[], la
   return code === null || section.length === 0 ? text : `${text}\n${aboutCode(code, section, layout)}`
 }
 
-/** What docs/errors.md says about a code. */
+/** Renders the section of docs/errors.md for an error code as wrapped terminal text. */
 export function aboutCode(code: string, section: readonly string[], { width, paint }: Layout): string {
   const paragraphs = section.map((text) => {
     if (text.startsWith('```')) return text.replaceAll(/^/gm, '  ')
@@ -40,7 +46,7 @@ export function aboutCode(code: string, section: readonly string[], { width, pai
   return `${paint('title', `ABOUT ${code}`)}\n${paragraphs.join('\n\n')}\n`
 }
 
-/** The items of a list in Markdown, or the rows of a table without its head. */
+/** Returns the items of a Markdown list, or the rows of a Markdown table without its header. */
 function itemsOf(text: string): readonly string[] {
   if (text.startsWith('-')) return text.split(/\n(?=- )/).map((item) => item.slice(2).replaceAll(/\n */g, ' '))
   return text
@@ -49,7 +55,10 @@ function itemsOf(text: string): readonly string[] {
     .map((row) => row.slice(2, -2).replaceAll(' | ', ': '))
 }
 
-/** Commands are not indented, and a manifest is not broken: a shell must find its end. */
+/**
+ * Renders the suggested fix so that it can be pasted into a shell. Commands are not indented and manifests are not
+ * wrapped, because the shell must recognize the heredoc terminator.
+ */
 function remedyLines({ fix, message }: Remedy, { width, paint }: Layout): readonly string[] {
   const copyable = (line: string) =>
     line.startsWith('kubectl ') ? commandLines(line, { width, indent: 0 }) : printable(line)

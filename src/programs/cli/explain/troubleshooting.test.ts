@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** docs/dev/samples.md shows what the commands print today, about the cluster that is made here. */
+/**
+ * Verifies that the samples in docs/dev/samples.md match the current output of the commands for the cluster defined
+ * here.
+ */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -62,7 +65,7 @@ const OBJECTS = [
   service('intranet', { loadBalancer: { ingress: [{ ip: '10.0.0.1' }] }, conditions: [SILENT] }, FROM_OFFICE),
 ]
 
-/** What a command prints; `kubectl metallb` only passes it on. */
+/** Returns the output of a `kubectl metallb` command, which the plugin passes through unchanged. */
 async function printed(command: string): Promise<string> {
   const api = new MemoryObjects()
   api.apply(...OBJECTS)
@@ -94,8 +97,8 @@ async function printed(command: string): Promise<string> {
 
 const SAMPLES = [...GUIDE.matchAll(/^```console\n\$ (kubectl metallb (?:status|explain).*)\n([\s\S]*?)^```$/gm)]
 
-test('the guide has samples', () => assert.equal(SAMPLES.length, 3))
+test('docs/dev/samples.md contains three status and explain samples', () => assert.equal(SAMPLES.length, 3))
 
 for (const [, command = '', shown] of SAMPLES) {
-  test(`the guide shows what ${command} prints`, async () => assert.equal(await printed(command), shown))
+  test(`docs/dev/samples.md matches the output of ${command}`, async () => assert.equal(await printed(command), shown))
 }

@@ -15,21 +15,28 @@ function pool(name: string, addresses: string, annotations = '{}'): string {
 }
 const SHARED = '{fleet.metallb.io/shared: "true"}'
 
-/** Name, the pools of each cluster, expected `cluster:line code: the ranges that the message names`. */
+/**
+ * Test cases: name, the pools of each cluster, and the expected problems as `cluster:line code: ranges named in the
+ * message`.
+ */
 const CASES: readonly (readonly [string, readonly string[], readonly string[]])[] = [
-  ['ranges side by side', [pool('lan', '10.0.0.0/25'), pool('lan', '10.0.0.128/25')], []],
   [
-    'one address in two clusters',
+    'checkFleet accepts adjacent ranges in different clusters',
+    [pool('lan', '10.0.0.0/25'), pool('lan', '10.0.0.128/25')],
+    [],
+  ],
+  [
+    'checkFleet reports an address that is in the pools of two clusters',
     [pool('lan', '10.0.0.1-10.0.0.9'), pool('lan', '10.0.0.9-10.0.0.20')],
     ['1:6 poolOverlapsCluster: 10.0.0.9-10.0.0.20 10.0.0.1-10.0.0.9'],
   ],
   [
-    'the later cluster is told, whichever range begins first',
+    'checkFleet reports an overlap on the later cluster, regardless of which range starts first',
     [pool('lan', '10.0.0.9-10.0.0.20'), pool('lan', '10.0.0.1-10.0.0.9')],
     ['1:6 poolOverlapsCluster: 10.0.0.1-10.0.0.9 10.0.0.9-10.0.0.20'],
   ],
   [
-    'each pair of three clusters',
+    'checkFleet reports the overlap for each pair of three clusters',
     [pool('a', '10.0.0.0/24'), pool('b', '10.0.0.0/24'), pool('c', '10.0.0.0/24')],
     [
       '1:6 poolOverlapsCluster: 10.0.0.0/24 10.0.0.0/24',
@@ -37,7 +44,7 @@ const CASES: readonly (readonly [string, readonly string[], readonly string[]])[
     ],
   ],
   [
-    'a small range behind a large one is found beyond another small one',
+    "checkFleet reports every small range inside another cluster's large range",
     [pool('wide', '10.0.0.0/16'), pool('b', '10.0.1.0/24, 10.0.2.0/24'), pool('c', '10.0.3.0/24')],
     [
       '1:6 poolOverlapsCluster: 10.0.1.0/24 10.0.0.0/16',
@@ -45,19 +52,31 @@ const CASES: readonly (readonly [string, readonly string[], readonly string[]])[
       '2:6 poolOverlapsCluster: 10.0.3.0/24 10.0.0.0/16',
     ],
   ],
-  ['shared on purpose', [pool('any', '192.0.2.1/32', SHARED), pool('any', '192.0.2.1/32', SHARED)], []],
   [
-    'shared on purpose by one side only',
+    'checkFleet accepts an overlap if both pools are marked as shared',
+    [pool('any', '192.0.2.1/32', SHARED), pool('any', '192.0.2.1/32', SHARED)],
+    [],
+  ],
+  [
+    'checkFleet reports an overlap if only one pool is marked as shared',
     [pool('any', '192.0.2.1/32', SHARED), pool('any', '192.0.2.1/32')],
     ['1:6 poolOverlapsCluster: 192.0.2.1/32 192.0.2.1/32'],
   ],
-  ['the two families', [pool('lan', '::a00:0/120'), pool('lan', '10.0.0.0/24')], []],
   [
-    'a range that is none, and a file that is none',
+    'checkFleet does not compare IPv4 ranges with IPv6 ranges',
+    [pool('lan', '::a00:0/120'), pool('lan', '10.0.0.0/24')],
+    [],
+  ],
+  [
+    'checkFleet reports a reversed range and invalid YAML',
     [pool('lan', '10.0.0.9-10.0.0.1'), '- metallb.io: ['],
     ['0:6 reversedRange: 10.0.0.9-10.0.0.1 10.0.0.1-10.0.0.9', '1:1 notYaml: '],
   ],
-  ['a cluster without pools', [pool('lan', '10.0.0.0/24'), '# none yet\n'], ['1:0 nothingFound: ']],
+  [
+    'checkFleet warns about a cluster without pools',
+    [pool('lan', '10.0.0.0/24'), '# none yet\n'],
+    ['1:0 nothingFound: '],
+  ],
 ]
 
 for (const [at, [name, clusters, expected]] of CASES.entries()) {
@@ -80,7 +99,7 @@ for (const [at, [name, clusters, expected]] of CASES.entries()) {
   })
 }
 
-test('one cluster alone proves nothing', async () => {
+test('checkFleet requires at least two clusters', async () => {
   await assert.rejects(checkFleet([ROOT], { output: 'text', contexts: [] }), (thrown) => {
     return thrown instanceof Fault && thrown.message.startsWith('name at least two clusters')
   })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb fleet check`: compares the pools of several clusters. */
+/** Implements `metallb fleet check`, which detects overlapping address pools across clusters. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import type { CheckCode } from '../../../advice/warnings/codes.ts'
@@ -19,23 +19,29 @@ const POOL = 'IPAddressPool'
 export type ContextFault = { code: 'clusterUnreadable' }
 
 const KUBECTL = ['get', 'ipaddresspools.metallb.io', '--all-namespaces', '-o', 'json', '--request-timeout=10s']
-/** Time for logging in and for the answer. A cluster that takes longer is named as missing. */
+/** Timeout for kubectl to authenticate and respond. A cluster that takes longer is reported as unreadable. */
 const PATIENCE_MS = 30_000
 
 const run = promisify(execFile)
 
 export type FleetCheckOptions = Readonly<{
   output: OutputFormat
-  /** Contexts of the kubeconfig. Each is a cluster, as is each path. */
+  /** Names of kubeconfig contexts. Each context, like each path, represents one cluster. */
   contexts: readonly string[]
-  /** Namespace of the pools that count; undefined: the one that each cluster uses. */
+  /** Namespace of the pools to check. If undefined, it is detected for each cluster. */
   namespace?: string
 }>
 
-/** `isLive`: the objects are in a cluster, so they have no line that a user could edit. */
+/**
+ * The objects of one cluster. If `isLive` is true, they were read from an API server and have no source line that a
+ * user could edit.
+ */
 type Cluster = Readonly<{ name: string; objects: ManifestObjects; isLive: boolean }>
 
-/** Returns the output and the exit status. Throws Fault if a cluster is missing: the others alone prove nothing. */
+/**
+ * Runs `metallb fleet check` and returns the formatted report and the exit code. Throws an OperationalError if any
+ * cluster cannot be read, because a partial comparison cannot rule out overlaps.
+ */
 export async function checkFleet(
   paths: readonly string[],
   { output, contexts, namespace = '' }: FleetCheckOptions,
@@ -86,14 +92,16 @@ function placed(problem: Problem, { name, objects, isLive }: Cluster): Problem {
   return { ...rest, file: name }
 }
 
-/** Without this warning, a wrong path would look like a cluster without overlaps. */
+/**
+ * Creates the warning that a cluster has no pools. Without it, a wrong path would look like a cluster without overlaps.
+ */
 function nothingIn(name: string): Problem {
   return generalProblem('warning', 'nothingFound' satisfies CheckCode, `no ${POOL} was found in ${name}`)
 }
 
 /**
- * Returns the pools of each context, as JSON, from the user's own kubectl: it knows every way to log in. Throws
- * ContextFault that names all contexts without an answer.
+ * Fetches the IPAddressPools of each kubeconfig context as JSON. Runs the user's kubectl, which supports every
+ * authentication method. Throws an OperationalError with code `clusterUnreadable` that lists all contexts that failed.
  */
 export async function poolsOf(contexts: readonly string[]): Promise<readonly Buffer[]> {
   const answers = await Promise.allSettled(contexts.map(ask))
@@ -107,11 +115,14 @@ export async function poolsOf(contexts: readonly string[]): Promise<readonly Buf
 async function ask(context: string): Promise<Buffer> {
   const options = { encoding: 'buffer', maxBuffer: MAX_FILE_BYTES, timeout: PATIENCE_MS } as const
   const answer = run('kubectl', ['--context', context, ...KUBECTL], options)
-  answer.child.stdin?.end() // else kubectl waits for a name and a password if the kubeconfig has none
+  // Otherwise kubectl prompts for a username and password if the kubeconfig has no credentials.
+  answer.child.stdin?.end()
   return (await answer).stdout
 }
 
-/** The last line of kubectl is its reason; without kubectl there is none. */
+/**
+ * Returns the reason for a failed kubectl run: the last line of its stderr, or a message that kubectl is not installed.
+ */
 function whyOf({ reason }: PromiseRejectedResult): string {
   if (!(reason instanceof Error)) return String(reason)
   if ('code' in reason && reason.code === 'ENOENT') return 'there is no kubectl in PATH'

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb fleet dns`: what others have to know, so that they find the names that our DNS servers answer. */
+/**
+ * Implements `metallb fleet dns`, which prints the delegation records and CoreDNS configuration needed to resolve the
+ * zones that the fleet's DNS servers serve.
+ */
 
 import type { Values } from '../../flags/read-flags.ts'
 import type { DnsZoneDocument, FleetDocument } from '../../fleet/fleet-document.ts'
@@ -7,7 +10,7 @@ import { askDaemon } from '../ask-daemon.ts'
 import type { RUN_DIR } from '../asking-flags.ts'
 import { EXIT, type Printout, print } from '../exit.ts'
 
-/** Runs the program: prints to stdout and sets the exit status. */
+/** Runs `metallb fleet dns`, printing the DNS configuration to stdout and setting the exit code. */
 export async function main({ 'run-dir': runDirectory }: Values<typeof RUN_DIR>): Promise<void> {
   print(printed(await askDaemon({ program: 'fleet', runDirectory }, 'fleet')))
 }

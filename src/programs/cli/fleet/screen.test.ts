@@ -52,7 +52,7 @@ const DOWN = { health: 'down', sinceMs: NOW_MS - 230_000, announces: false, endp
 
 const SCREENS: [string, Partial<FleetDocument>, string][] = [
   [
-    'all is well',
+    'renderFleetStatus summarizes a healthy fleet',
     {},
     `As cluster a sees it, 2026-12-21 03:12:40 UTC
 
@@ -68,7 +68,7 @@ RESERVE
 `,
   ],
   [
-    'a cluster is lost, and nobody serves one Service',
+    'renderFleetStatus shows an unreachable cluster and lists unavailable Services first',
     {
       clusters: [cluster('a', ['lan: 10.1.0.0/24']), LOST],
       services: [
@@ -124,7 +124,7 @@ RESERVE
 `,
   ],
   [
-    'the others are smaller; one is drained',
+    'renderFleetStatus shows the endpoints lost on failover and treats a drained cluster as healthy',
     {
       witness: null,
       services: [
@@ -162,7 +162,7 @@ RESERVE
 `,
   ],
   [
-    'before anything is set up',
+    'renderFleetStatus shows setup hints for an empty fleet',
     { witness: null, clusters: [cluster('a', [])], services: [] },
     `As cluster a sees it, 2026-12-21 03:12:40 UTC
 
@@ -178,7 +178,7 @@ for (const [name, changes, expected] of SCREENS) {
   test(name, () => assert.equal(fleetScreen({ ...FINE, ...changes }, NOW_MS, plain).text, expected))
 }
 
-test('nobody says of a cluster that cannot be seen that it does not serve, and a warning stands by the witness', () => {
+test('renderFleetStatus shows that an unreachable cluster may still announce, and lists warnings under the witness', () => {
   const members = [member('a', { ...DOWN, health: 'unknown', flaw: 'unknown' }), member('b', { flaw: 'failing' })]
   const services = [{ ...SHOP, serving: ['b'], members, warnings: ['give both a witness'] }]
   const { text } = fleetScreen({ ...FINE, witness: null, services }, NOW_MS, plain)
@@ -190,7 +190,7 @@ function strictScreen(...members: readonly FleetMemberDocument[]): string {
   return fleetScreen({ ...FINE, services: [{ ...SHOP, isStrict: true, members }] }, NOW_MS, plain).text
 }
 
-test('with strict, a cluster that cannot be seen has stopped if another one serves', () => {
+test('renderFleetStatus shows an unreachable cluster as not serving a strict GlobalService that another cluster serves', () => {
   const text = strictScreen(member('a'), member('b', { ...DOWN, health: 'unknown', flaw: 'unknown' }))
   assert.match(text, /^ +b does not serve$/m)
 })
@@ -201,13 +201,13 @@ for (const [code, reserve] of [
   ['quorumAtRisk', 'nobody can serve default/shop'],
   ['clocksDiffer', 'the others have as many endpoints'],
 ] as const) {
-  test(`with strict, the reserve has ${code}: ${reserve}`, () => {
+  test(`renderFleetStatus shows the failover impact for a strict GlobalService whose standby reports ${code}: ${reserve}`, () => {
     const text = strictScreen(member('a'), member('b', { announces: false, code, problem: 'why' }))
     assert.ok(text.includes(`without a: ${reserve}\n`), text)
   })
 }
 
-test('fleetScreen shows the age of a status that nobody refreshes', () => {
+test('renderFleetStatus shows the age of a stale GlobalService status', () => {
   const stale = { ...FINE, services: [{ ...SHOP, staleSinceMs: NOW_MS - 300_000 }] }
   const { text, status } = fleetScreen(stale, NOW_MS, plain)
   assert.match(text, /default\/shop: its status was last written 5 min ago/)

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The document `fleet` for people: who serves each GlobalService, and what would be left without each cluster. */
+/**
+ * Renders the output of `fleet status`: which clusters serve each GlobalService, and the impact of losing each cluster.
+ */
 import { list } from '../../../model/wording.ts'
 import type { FleetDocument, FleetMemberDocument, FleetServiceDocument } from '../../fleet/fleet-document.ts'
 import type { Printout } from '../exit.ts'
@@ -7,12 +9,18 @@ import type { Layout } from '../layout.ts'
 import { roughlySince } from '../peers/elapsed.ts'
 import { count, type ScreenSection, screenWith } from '../sections.ts'
 
-/** GlobalServices without trouble that have a line. */
+/** Maximum number of healthy GlobalServices that are listed individually. */
 const MOST_FINE = 20
-/** Problems with `strict`. A cluster that is lost takes its Lease with it, so a cluster that lacks another one cannot follow. */
+/**
+ * Problem codes that prevent a member from taking over a `strict` GlobalService. A lost cluster's Lease is lost with
+ * it, so a member that already misses another Lease cannot reach quorum.
+ */
 const NO_RESERVE: ReadonlySet<FleetMemberDocument['code']> = new Set(['noQuorum', 'noSpeakerAsks', 'quorumAtRisk'])
 
-/** Returns the screen. `nowMs` is from the clock of the fleet controller. */
+/**
+ * Renders the output of `fleet status` and returns it with the exit code. `nowMs` is the wall-clock time on the fleet
+ * controller's host.
+ */
 export function fleetScreen(document: FleetDocument, nowMs: number, layout: Layout): Printout {
   const at = new Date(nowMs).toISOString().slice(0, 19).replace('T', ' ')
   const always = [
@@ -45,7 +53,7 @@ function services({ services: rows }: FleetDocument, nowMs: number): ScreenSecti
   }
 }
 
-/** Returns a section about the GlobalServices whose stored status is overdue, or none if there are none. */
+/** Returns a section that lists the GlobalServices with a stale stored status, or no section if there are none. */
 function listStaleStatuses({ services: rows }: FleetDocument, nowMs: number): readonly ScreenSection[] {
   const items = rows.flatMap(({ namespace, name, staleSinceMs }) => {
     if (staleSinceMs === undefined) return []
@@ -61,7 +69,10 @@ function headOf({ namespace, name, address, hostnames, message }: FleetServiceDo
   return `${[`${namespace}/${name}`, ...names].join(' ')}: ${message}`
 }
 
-/** A cluster that somebody drains is no trouble. */
+/**
+ * Returns true if no cluster serves the GlobalService or one of its members is unhealthy. A drained member is not
+ * considered unhealthy.
+ */
 function isBad({ serving, members }: FleetServiceDocument): boolean {
   return serving.length === 0 || members.some(isInTrouble)
 }
@@ -70,7 +81,7 @@ function isInTrouble({ flaw, health, problem }: FleetMemberDocument): boolean {
   return health === 'down' || problem !== '' || (flaw !== null && flaw !== 'drained')
 }
 
-/** `a serves with 3 endpoints, up for 3 d`. */
+/** Formats the state of one member cluster, such as `a serves with 3 endpoints, up for 3 d`. */
 function memberLine(service: FleetServiceDocument, member: FleetMemberDocument, nowMs: number): string {
   const { serving } = service
   const { cluster, health, sinceMs, flaw, announces, addresses, endpoints, problem } = member
@@ -87,7 +98,7 @@ function memberLine(service: FleetServiceDocument, member: FleetMemberDocument, 
   return `${facts.join(', ')}${problem && `: ${problem}`}`
 }
 
-/** What a cluster does that cannot be seen. Without Leases in sight, it may be their holder. */
+/** Describes what an unreachable member cluster may be doing. If its Leases cannot be read, it may still hold them. */
 function unseenIn({ serving, address, isStrict }: FleetServiceDocument): string {
   if (isStrict && serving.length > 0) return 'does not serve'
   return address === '' ? 'may serve' : 'may still announce'
@@ -126,7 +137,9 @@ function witness({ witness: seen, clusters: rows, services: all }: FleetDocument
   return { title, summary: '', items: [{ head: `${seen.address} does not answer`, sentences }] }
 }
 
-/** Nothing of this is wrong now, so it is no trouble. */
+/**
+ * Builds the section that shows the impact of losing each cluster. It is hypothetical, so it never reports a problem.
+ */
 function reserve(document: FleetDocument): ScreenSection {
   const rest = document.clusters.flatMap(({ name, isReached }) => {
     return isReached ? `without ${name}: ${lossText(lossOf(document, name))}` : []
@@ -134,17 +147,20 @@ function reserve(document: FleetDocument): ScreenSection {
   return { title: 'RESERVE', summary: '', items: [], rest }
 }
 
-/** What would be left of each GlobalService without one of the clusters, by the endpoints that can serve now. */
+/** The impact of losing one cluster on the GlobalServices that it serves, based on the endpoints that are ready now. */
 type Loss = Readonly<{
-  /** GlobalServices that the cluster serves now. */
+  /** Number of GlobalServices that the cluster currently serves. */
   serves: number
-  /** Those of them that nobody else can serve. */
+  /** GlobalServices that no other cluster can serve. */
   unserved: readonly string[]
-  /** Those that would have fewer endpoints than now, the worst first. */
+  /** GlobalServices that would have fewer endpoints than now, most affected first. */
   fewer: readonly Readonly<{ service: string; now: number; left: number }>[]
 }>
 
-/** With the policy `failover`, one cluster serves at a time, so only the endpoints of the next one count. */
+/**
+ * Computes the impact of losing `cluster`. With the `failover` policy only one cluster serves at a time, so only the
+ * endpoints of the next cluster are counted.
+ */
 function lossOf(document: FleetDocument, cluster: string): Loss {
   const served = document.services.filter(({ serving }) => serving.includes(cluster))
   const rows = served.map((one) => ({
@@ -170,7 +186,10 @@ function leftOf({ policy, members }: FleetServiceDocument, cluster: string): num
   return sum(policy === 'failover' && next ? [next] : others)
 }
 
-/** A drained cluster serves if no other one can. */
+/**
+ * Returns true if the member could take over the GlobalService. A drained cluster qualifies, because it serves if no
+ * other cluster can.
+ */
 function canServe({ flaw, endpoints, code }: FleetMemberDocument): boolean {
   return (flaw === null || flaw === 'drained') && (endpoints ?? 0) > 0 && !NO_RESERVE.has(code)
 }

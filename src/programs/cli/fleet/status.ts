@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb fleet status`: what several clusters serve together, as the fleet controller on this machine knows it. */
+/**
+ * Implements `metallb fleet status`, which shows the GlobalServices of all clusters as reported by the local fleet
+ * controller.
+ */
 import type { FleetDocument } from '../../fleet/fleet-document.ts'
 import { askDaemon } from '../ask-daemon.ts'
 import type { ScreenFlags } from '../asking-flags.ts'
@@ -7,7 +10,7 @@ import { json } from '../exit.ts'
 import { show, terminalLayout } from '../layout.ts'
 import { fleetScreen } from './screen.ts'
 
-/** Runs the program: prints to stdout and sets the exit status. */
+/** Runs `metallb fleet status`, printing the fleet's state to stdout and setting the exit code. */
 export async function main({ output, 'run-dir': runDirectory, ...flags }: ScreenFlags): Promise<void> {
   const document = await askDaemon<FleetDocument>({ program: 'fleet', runDirectory }, 'fleet')
   const screen = fleetScreen(document, Date.now(), terminalLayout(flags))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb page -o FILE`: the page with its data inside, for a ticket. The live page is served by the controller. */
+/**
+ * Implements `metallb ui -o FILE`, which exports the web UI with its data embedded, for example to attach to a ticket.
+ * The controller serves the live UI.
+ */
 import { writeFile } from 'node:fs/promises'
 import type { ExplainDocument } from '../../../advice/explain-document.ts'
 import type { MovesDocument, StatusDocument } from '../../../advice/status-document.ts'
@@ -11,10 +14,13 @@ import { askController } from '../ask-daemon.ts'
 import type { RUN_DIR } from '../asking-flags.ts'
 import { usage } from '../exit.ts'
 
-/** Services that the file explains. Each costs the controller up to 300 ms, and those with trouble come first. */
+/**
+ * Maximum number of Services whose explanation is embedded in the snapshot. Each costs the controller up to 300 ms, and
+ * unhealthy Services come first.
+ */
 const MOST_EXPLAINED = 20
 
-/** `output` is a file; `-` is stdout. */
+/** Writes an HTML snapshot of the web UI to the file `output`, or to stdout if it is `-`. */
 export async function main({ output, 'run-dir': runDir }: { output: string } & Values<typeof RUN_DIR>): Promise<void> {
   if (output === '') throw usage('name the file to write with -o')
   const html = readPage()

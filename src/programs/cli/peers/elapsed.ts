@@ -6,7 +6,10 @@ const HOUR_S = 3600
 const DAY_S = 86_400
 const WEEK_S = 7 * DAY_S
 
-/** Formats a duration in at most three parts: `01:02:03`, `1d02h03m`, `12w3d04h`. '' if it is unknown. */
+/**
+ * Formats a duration in milliseconds with three components, such as `01:02:03`, `1d02h03m` or `12w3d04h`. Returns ''
+ * for NaN.
+ */
 export function elapsedText(ms: number): string {
   if (Number.isNaN(ms)) return ''
   const seconds = Math.max(0, Math.floor(ms / SECOND_MS))
@@ -20,12 +23,12 @@ export function elapsedText(ms: number): string {
   return `${Math.floor(seconds / WEEK_S)}w${days % 7}d${twoDigits(hours)}h`
 }
 
-/** Formats the time since a moment in ISO 8601. */
+/** Formats the time from an ISO 8601 timestamp to `nowMs` as an uptime, such as `01:02:03`. */
 export function elapsedSince(iso: string, nowMs: number): string {
   return elapsedText(nowMs - Date.parse(iso))
 }
 
-/** Formats the time since a moment in ISO 8601 as a word: `12 s`, `5 min`, `3 h`, `4 d`. */
+/** Formats the time from an ISO 8601 timestamp to `nowMs` in a single unit, such as `12 s`, `5 min`, `3 h` or `4 d`. */
 export function roughlySince(iso: string, nowMs: number): string {
   const seconds = Math.max(0, Math.floor((nowMs - Date.parse(iso)) / SECOND_MS))
   if (seconds < 2 * MINUTE_S) return `${seconds} s`

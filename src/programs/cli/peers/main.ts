@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb peers`: the BGP sessions of the speaker on this node, or of all nodes. */
+/** Implements `metallb peers`, which shows the BGP sessions of the local speaker or of all nodes. */
 
 import type { StatusDocument } from '../../../advice/status-document.ts'
 import { nearest } from '../../../lib/nearest.ts'
@@ -13,7 +13,7 @@ import { aboutPeer, askPeers } from './document.ts'
 import { onePeer } from './one-peer.ts'
 import { peersTable } from './table.ts'
 
-/** `name` undefined: all peers. */
+/** Runs `metallb peers` for the named BGP peer, or for all peers if `name` is undefined. */
 export async function main(
   name: string | undefined,
   flags: AskingFlags & Readonly<{ cluster: boolean }>,
@@ -34,7 +34,7 @@ export async function main(
   writeText(output === 'json' ? json(about) : forPeople())
 }
 
-/** The sessions of all nodes, as the controller knows them. */
+/** Queries the controller for the BGP sessions of all nodes and renders them as a table or JSON. */
 async function allSessions(
   name: string | undefined,
   { output, 'run-dir': runDirectory }: AskingFlags,
@@ -54,7 +54,7 @@ async function allSessions(
   })
 }
 
-/** Returns one sentence, with the peer that was probably meant, or the names of all peers. */
+/** Formats the error for an unknown peer name, with the closest match or else the names of all peers. */
 export function unknownPeer(document: unknown, name: string): string {
   const names = listAt(document, 'peers').map((peer) => textAt(peer, 'name'))
   const none = `this node has no BGP peer ${JSON.stringify(name)}`

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Text output about one peer. */
+/** Renders the detailed view of one BGP peer for `metallb peers NAME`. */
 import { fieldAt, fieldsOf, listAt, textAt } from '../../../lib/unchecked.ts'
 import { printable, type Row, section } from '../../daemon/text-table.ts'
 import { asOf, countAt, neighbourOf, wordAt, wordsAt } from './document.ts'
 import { elapsedSince } from './elapsed.ts'
 import { placeText } from './table.ts'
 
-/** `document` contains only this peer (aboutPeer). */
+/**
+ * Renders the session details, sent routes and suppressed routes of one BGP peer. `response` must contain only that
+ * peer (see `aboutPeer`).
+ */
 export function onePeer(document: unknown, nowMs: number): string {
   const [peer] = listAt(document, 'peers')
   return [
@@ -16,7 +19,7 @@ export function onePeer(document: unknown, nowMs: number): string {
   ].join('')
 }
 
-/** The same, without the routes. */
+/** Renders the session state, timers, capabilities, message counters and BFD state of one BGP peer. */
 export function aboutSession(peer: unknown, nowMs: number): string {
   const bfd = fieldAt(peer, 'bfd')
   return [
@@ -29,7 +32,7 @@ export function aboutSession(peer: unknown, nowMs: number): string {
 
 type Fact = readonly [name: string, value: string]
 
-/** Formats a title and the known facts; unknown ones are left out. */
+/** Renders a titled list of name and value pairs, omitting empty values. */
 function facts(title: string, rows: readonly Fact[]): string {
   const known = rows.filter(([, value]) => value !== '')
   const width = Math.max(0, ...known.map(([name]) => name.length))
@@ -154,7 +157,10 @@ function bfdRows(session: unknown, nowMs: number): Fact[] {
   ]
 }
 
-/** Returns the reason and how long ago it occurred; '' if there is none. */
+/**
+ * Formats the reason for a session's last error or last down transition, and how long ago it occurred. Returns '' if
+ * there is none.
+ */
 function errorText(session: unknown, field: 'lastDown' | 'lastError', nowMs: number): string {
   const why = textAt(session, field, 'why')
   return why && `${why} (${elapsedSince(textAt(session, field, 'at'), nowMs)} ago)`

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The text output for a document, and the program as a process that asks a speaker's socket. */
+/**
+ * Tests the rendering of the `peers` response, and `metallb peers` as a subprocess that queries a speaker's admin
+ * socket.
+ */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -22,7 +25,7 @@ import { peersTable } from './table.ts'
 
 const DOCUMENT: unknown = JSON.parse([...jsonPieces(peersDocument(READINGS))].join(''))
 
-test('the table of all peers', () => {
+test('renderPeersTable lists all peers and the number of suppressed routes', () => {
   assert.equal(
     peersTable(DOCUMENT, NOW_MS),
     `BGP PEERS OF iris1
@@ -36,29 +39,32 @@ test('the table of all peers', () => {
   )
 })
 
-/** Peers whose session was lost and does not come back: the end of the table row, and the text about the peer alone. */
+/**
+ * Test cases for a lost session that does not recover: name, peer fields, the end of the table row, and the expected
+ * detail view.
+ */
 const LOST: readonly (readonly [string, object, string, RegExp])[] = [
   [
-    'cannot be dialled',
+    'reconnecting fails',
     {},
     'maximum number of prefixes reached; now: cannot connect to fd00::2: connection refused',
     /session lost +maximum number of prefixes reached \(00:01:05 ago\)\n +last error +cannot connect/,
   ],
   [
-    'is not dialled',
+    'reconnecting is blocked by BFD',
     { withheld: { reason: 'waitsForBfd', message: 'BFD is not up yet' } },
     'maximum number of prefixes reached; now: BFD is not up yet',
     /not dialled +BFD is not up yet/,
   ],
   [
-    'has not been tried since',
+    'no reconnect has been attempted yet',
     { lastError: { why: 'maximum number of prefixes reached', at: '2026-01-01T23:58:55.000Z' } },
     'maximum number of prefixes reached',
     /(?<!session lost.*\n)  last error +maximum number of prefixes reached/,
   ],
 ]
 for (const [name, fields, last, about] of LOST) {
-  test(`why a session was lost stays visible where the peer ${name}`, () => {
+  test(`metallb peers keeps showing why a session was lost when ${name}`, () => {
     const at = new Date(NOW_MS - 65_000).toISOString()
     const lastDown = { why: 'maximum number of prefixes reached', at }
     const document = { peers: [{ ...fieldsOf(listAt(DOCUMENT, 'peers')[1]), lastDown, ...fields }] }
@@ -67,7 +73,7 @@ for (const [name, fields, last, about] of LOST) {
   })
 }
 
-test('all about one that is up, with its routes', () => {
+test('renderPeerDetails shows an established session with its timers, counters, BFD state and routes', () => {
   assert.equal(
     onePeer(aboutPeer(DOCUMENT, 'tor-a'), NOW_MS),
     `BGP PEER tor-a
@@ -121,14 +127,14 @@ ROUTES HELD BACK
   )
 })
 
-test('one that is not dialled says why', () => {
+test('renderPeerDetails shows why a peer is not connected', () => {
   const text = onePeer(aboutPeer(DOCUMENT, 'uplink'), NOW_MS)
   assert.match(text, /^ {2}not dialled {2}no router has been heard on eth1 \(noNeighbour\)$/m)
   assert.match(text, /^ROUTES SENT\n {2}none$/m)
   assert.match(onePeer(aboutPeer(DOCUMENT, 'tor-b'), NOW_MS), /^ {2}attempts +7 in a row have failed$/m)
 })
 
-test('what a speaker of another version leaves out is left empty, and nothing of it moves the cursor', () => {
+test('metallb peers tolerates missing or malformed fields in the response and escapes control characters', () => {
   assert.match(peersTable({}, NOW_MS), /^BGP PEERS OF THIS NODE\n {2}none\n/)
   const strange = { peers: [{ name: 'a\u001b[2J', state: 7 }, null, 'text'], routes: 'none' }
   assert.doesNotMatch(peersTable(strange, NOW_MS), /(?!\n)\p{Cc}/u)
@@ -143,7 +149,7 @@ const UNKNOWN: readonly (readonly [string, unknown, string])[] = [
   ['leaf', { peers: [] }, 'this node has no BGP peer "leaf", nor any other: no BGPPeer selects it'],
 ]
 for (const [name, document, expected] of UNKNOWN) {
-  test(`no such peer: ${expected}`, () => assert.equal(unknownPeer(document, name), expected))
+  test(`formatUnknownPeerError returns: ${expected}`, () => assert.equal(unknownPeer(document, name), expected))
 }
 
 const ELAPSED: readonly (readonly [number, string])[] = [
@@ -156,9 +162,10 @@ const ELAPSED: readonly (readonly [number, string])[] = [
   [Number.NaN, ''],
 ]
 for (const [ms, expected] of ELAPSED) {
-  test(`${ms} ms are ${JSON.stringify(expected)}`, () => assert.equal(elapsedText(ms), expected))
+  test(`formatUptime formats ${ms} ms as ${JSON.stringify(expected)}`, () => assert.equal(elapsedText(ms), expected))
 }
-test('since a moment that is none', () => assert.equal(elapsedSince('', NOW_MS), ''))
+test('formatUptimeSince returns an empty string for an invalid timestamp', () =>
+  assert.equal(elapsedSince('', NOW_MS), ''))
 
 const METALLB = join(import.meta.dirname, '../../../../bin/metallb')
 const nothing = () => ({})
@@ -170,7 +177,10 @@ const DOCUMENTS: Documents = {
   history: nothing,
 }
 
-/** Runs `metallb peers` with a speaker that has these documents, or none yet, in a directory of its own. */
+/**
+ * Runs `metallb peers` against an admin socket in a temporary directory. If `documents` is null, the speaker is still
+ * starting.
+ */
 async function peers(args: readonly string[], documents: Documents | null = DOCUMENTS) {
   const scratch = mkdtempSync(join(tmpdir(), 'metallb-peers-'))
   after(() => rmSync(scratch, { recursive: true }))
@@ -186,25 +196,25 @@ async function peers(args: readonly string[], documents: Documents | null = DOCU
   return result
 }
 
-test('the program prints the table, and ends with status 0', async () => {
+test('metallb peers prints the peer table and exits with 0', async () => {
   const { status, stdout, stderr } = await peers([])
   assert.deepEqual([status, stderr], [0, ''])
   assert.match(stdout, /^BGP PEERS OF iris1\n/)
 })
 
-test('-o json is the document as the speaker tells it; with a name, what is about that one', async () => {
+test("metallb peers -o json prints the speaker's response, filtered to one peer if a name is given", async () => {
   assert.deepEqual(JSON.parse((await peers(['-o', 'json'])).stdout), DOCUMENT)
   const one: unknown = JSON.parse((await peers(['tor-b', '-o', 'json'])).stdout)
   assert.deepEqual(one, aboutPeer(DOCUMENT, 'tor-b'))
 })
 
 const FAILURES: readonly (readonly [string, readonly string[], Documents | null, number, RegExp])[] = [
-  ['a peer that there is not', ['tor-c'], DOCUMENTS, 1, /^metallb peers: this node has no BGP peer "tor-c"; did you/],
+  ['an unknown peer', ['tor-c'], DOCUMENTS, 1, /^metallb peers: this node has no BGP peer "tor-c"; did you/],
   ['a speaker that is still starting', [], null, 2, /^metallb peers: the speaker says: this is still starting/],
-  ['an unknown format', ['-o', 'xml'], DOCUMENTS, 2, /which is not one of table, json/],
+  ['an unknown output format', ['-o', 'xml'], DOCUMENTS, 2, /which is not one of table, json/],
 ]
 for (const [name, args, documents, expected, words] of FAILURES) {
-  test(`status ${expected}, a sentence on stderr and nothing on stdout: ${name}`, async () => {
+  test(`metallb peers exits with ${expected} and writes only to stderr for ${name}`, async () => {
     const { status, stdout, stderr } = await peers(args, documents)
     assert.deepEqual([status, stdout], [expected, ''])
     assert.match(stderr, words)

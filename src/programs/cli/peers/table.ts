@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The table of all peers of a node. */
+/** Renders the table of a node's BGP peers for `metallb peers`. */
 import { fieldAt, listAt, textAt } from '../../../lib/unchecked.ts'
 import { printable, type Row, section } from '../../daemon/text-table.ts'
 import { asOf, isEstablished, neighbourOf, wordAt } from './document.ts'
@@ -8,7 +8,10 @@ import { elapsedSince } from './elapsed.ts'
 const HEADS = ['PEER', 'ADDRESS', 'AS', 'STATE', 'FOR', 'ROUTES', 'BFD', 'LAST ERROR']
 const BGP_PORT = '179'
 
-/** Returns the table, the limits of sessions, and how many routes are held back. `nowMs` is by the daemon's clock. */
+/**
+ * Renders the table of BGP peers, followed by session warnings and the number of suppressed routes. `nowMs` is the
+ * wall-clock time on the daemon's host.
+ */
 export function peersTable(document: unknown, nowMs: number): string {
   const peers = listAt(document, 'peers')
   const title = `BGP PEERS OF ${textAt(document, 'node') || 'THIS NODE'}`
@@ -23,7 +26,10 @@ export function peersTable(document: unknown, nowMs: number): string {
   return `${table}${subject} held back: metallb peers NAME says which, and why.\n`
 }
 
-/** The conflict of a session that is down is in its row already. */
+/**
+ * Formats the warnings for one peer. The conflict of a session that is down is omitted, because its table row already
+ * shows it.
+ */
 function formatWarnings(peer: unknown): string {
   const conflict = isEstablished(peer) ? textAt(peer, 'conflict') : ''
   const warnings = [textAt(peer, 'limits'), conflict, textAt(peer, 'bfd', 'portMismatch')]
@@ -48,14 +54,14 @@ function rowOf(peer: unknown, nowMs: number): Row {
   ]
 }
 
-/** Returns why the session was lost, followed by what is wrong now. The first is usually what has to be fixed. */
+/** Formats why a BGP session was lost, followed by the current error. The original cause is usually the one to fix. */
 export function errorText(peer: unknown): string {
   const lost = textAt(peer, 'lastDown', 'why')
   const now = textAt(peer, 'withheld', 'message') || textAt(peer, 'lastError', 'why')
   return lost === '' || lost === now ? now : `${lost}; now: ${now}`
 }
 
-/** `192.0.2.1`, `[2001:db8::1]:1790`, `eth0`, `192.0.2.1 in VRF red`. */
+/** Formats a BGP peer's endpoint, such as `192.0.2.1`, `[2001:db8::1]:1790`, `eth0` or `192.0.2.1 in VRF red`. */
 export function placeText(peer: unknown): string {
   const [neighbour, port, vrf] = [neighbourOf(peer), wordAt(peer, 'port'), textAt(peer, 'vrf')]
   const shown = neighbour.includes(':') ? `[${neighbour}]` : neighbour

@@ -17,7 +17,7 @@ function metallb(kind: string, spec: object): object {
   return { apiVersion: 'metallb.io/v1beta1', kind, metadata, spec }
 }
 
-test('the pools of a cluster, from stdin', () => {
+test('metallb prefix-list reads pools from stdin and prints a BIRD prefix set', () => {
   const { status, stdout } = prefixList(
     ['-', '-o', 'bird'],
     [metallb('IPAddressPool', { addresses: ['192.0.2.0/28'] })],
@@ -25,16 +25,16 @@ test('the pools of a cluster, from stdin', () => {
   assert.deepEqual([status, stdout], [0, 'define metallb_ipv4 = [\n  192.0.2.0/28{32,32}\n];\n'])
 })
 
-/** An incomplete list would make routers refuse addresses that are in use. */
+/** These inputs must fail, because an incomplete list would make routers reject addresses that are in use. */
 const REFUSED: readonly (readonly [string, readonly object[], RegExp])[] = [
-  ['no pool', [], /there is no IPAddressPool/],
+  ['manifests without a pool', [], /there is no IPAddressPool/],
   [
-    'a pool with an error',
+    'an invalid pool',
     [metallb('IPAddressPool', { addresses: ['192.0.2.0/28', '192.0.2.300/32'] })],
     /^metallb prefix-list: IPAddressPool lan spec.addresses\[1\]: .* \(metallb check shows all that is wrong\)\n$/,
   ],
   [
-    'pools that BGP does not announce',
+    'pools that no BGPAdvertisement selects',
     [
       metallb('IPAddressPool', { addresses: ['192.0.2.0/28'] }),
       metallb('BGPAdvertisement', { ipAddressPools: ['wan'] }),
@@ -43,7 +43,7 @@ const REFUSED: readonly (readonly [string, readonly object[], RegExp])[] = [
   ],
 ]
 for (const [name, objects, expected] of REFUSED) {
-  test(`status 2, the reason and no list: ${name}`, () => {
+  test(`metallb prefix-list exits with 2 and prints no list for ${name}`, () => {
     const { status, stdout, stderr } = prefixList(['-'], objects)
     assert.deepEqual([status, stdout], [2, ''])
     assert.match(stderr, expected)

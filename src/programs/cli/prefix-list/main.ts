@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb prefix-list PATH…`: prints the filter with which routers accept the routes to these pools, and no others. */
+/**
+ * Implements `metallb prefix-list PATH…`, which prints a router prefix list that permits only the routes to the given
+ * pools.
+ */
 
 import { gather } from '../../../manifests/objects.ts'
 import { draftModel } from '../../../model/load.ts'
@@ -10,14 +13,20 @@ import { prefixLists, type RouterLanguage } from './prefixes.ts'
 
 export type PrefixListOptions = Readonly<{
   output: RouterLanguage
-  /** Namespace of the metallb.io objects that count; undefined: the one that the files use. */
+  /** Namespace in which metallb.io objects take effect. If undefined, it is detected from the manifests. */
   namespace?: string
 }>
 
-/** What decides on the list. An error in one of these would leave routes out, and routers would refuse them. */
+/**
+ * Kinds that determine the prefix list ('' stands for file-level problems). An error in one of them would omit routes,
+ * which routers would then reject.
+ */
 const DECIDING: ReadonlySet<string> = new Set(['', 'IPAddressPool', 'BGPAdvertisement'])
 
-/** Returns the output. Throws Fault if files cannot be read or are wrong, or if they announce nothing by BGP. */
+/**
+ * Returns the router prefix lists for the pools in the given manifests. Throws an OperationalError if the files are
+ * unreadable or invalid, or if they advertise nothing over BGP.
+ */
 export async function answer(paths: readonly string[], options: PrefixListOptions): Promise<string> {
   const { files, namespace } = await readFiles(paths, { namespace: options.namespace || null })
   const { entries, problems } = gather(files)

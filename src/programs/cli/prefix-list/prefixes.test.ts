@@ -14,49 +14,68 @@ function printed(objects: readonly KubeObject[], language: RouterLanguage): read
   return prefixLists(model, isAdvertised, language).trimEnd().split('\n')
 }
 
-/** Objects, and what follows `ip prefix-list metallb-ipv4 seq N permit` or the same for IPv6. */
+/**
+ * Test cases: name, objects, and the text expected after `ip prefix-list metallb-ipv4 seq N permit` or its IPv6
+ * equivalent.
+ */
 const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  ['a prefix', [pool('a', ['192.0.2.0/28'])], ['192.0.2.0/28 ge 32']],
-  ['one address', [pool('a', ['192.0.2.7/32'])], ['192.0.2.7/32']],
   [
-    'a range is cut into prefixes',
+    'formatPrefixLists permits the host routes within a CIDR pool',
+    [pool('a', ['192.0.2.0/28'])],
+    ['192.0.2.0/28 ge 32'],
+  ],
+  [
+    'formatPrefixLists permits a single address without a length range',
+    [pool('a', ['192.0.2.7/32'])],
+    ['192.0.2.7/32'],
+  ],
+  [
+    'formatPrefixLists splits an address range into CIDRs',
     [pool('a', ['192.168.1.240-192.168.1.250'])],
     ['192.168.1.240/29 ge 32', '192.168.1.248/31 ge 32', '192.168.1.250/32'],
   ],
   [
-    'neighbours become one prefix, also those of two pools',
+    'formatPrefixLists merges adjacent ranges, including those of different pools',
     [pool('a', ['192.0.2.0/29', '192.0.2.12-192.0.2.15']), pool('b', ['192.0.2.8/30'])],
     ['192.0.2.0/28 ge 32'],
   ],
-  ['both families', [pool('a', ['2001:db8::/64', '192.0.2.0/28'])], ['192.0.2.0/28 ge 32', '2001:db8::/64 ge 128']],
-  ['all of IPv4', [pool('a', ['0.0.0.0/0'])], ['0.0.0.0/0 ge 32']],
   [
-    'a pool without BGPAdvertisement is not announced, if another one has one',
+    'formatPrefixLists emits entries for IPv4 and IPv6',
+    [pool('a', ['2001:db8::/64', '192.0.2.0/28'])],
+    ['192.0.2.0/28 ge 32', '2001:db8::/64 ge 128'],
+  ],
+  [
+    'formatPrefixLists handles a pool of the entire IPv4 address space',
+    [pool('a', ['0.0.0.0/0'])],
+    ['0.0.0.0/0 ge 32'],
+  ],
+  [
+    'formatPrefixLists omits a pool that no BGPAdvertisement selects when another pool is advertised',
     [pool('a', ['192.0.2.0/28']), pool('b', ['198.51.100.0/28']), bgp('b', { ipAddressPools: ['b'] })],
     ['198.51.100.0/28 ge 32'],
   ],
   [
-    'an aggregate as wide as the pool',
+    "formatPrefixLists permits one route when aggregationLength equals the pool's prefix length",
     [pool('a', ['192.0.2.0/24']), bgp('a', { aggregationLength: 24 })],
     ['192.0.2.0/24'],
   ],
   [
-    'aggregates narrower than the pool',
+    'formatPrefixLists permits aggregates that are smaller than the pool',
     [pool('a', ['192.0.2.0/24']), bgp('a', { aggregationLength: 26 })],
     ['192.0.2.0/24 ge 26 le 26'],
   ],
   [
-    'an aggregate reaches beyond the ends of a range',
+    'formatPrefixLists permits aggregates that extend beyond the ends of a range',
     [pool('a', ['192.0.2.3-192.0.2.17']), bgp('a', { aggregationLength: 29 })],
     ['192.0.2.0/28 ge 29 le 29', '192.0.2.16/29'],
   ],
   [
-    'two advertisements of one pool: routes of both lengths',
+    'formatPrefixLists permits both prefix lengths when two advertisements select a pool',
     [pool('a', ['192.0.2.0/24']), bgp('a', { aggregationLength: 24 }), bgp('b')],
     ['192.0.2.0/24', '192.0.2.0/24 ge 32'],
   ],
   [
-    'aggregates of IPv6',
+    'formatPrefixLists applies aggregationLengthV6 to IPv6 pools',
     [pool('a', ['2001:db8::/48']), bgp('a', { aggregationLengthV6: 64 })],
     ['2001:db8::/48 ge 64 le 64'],
   ],
@@ -74,7 +93,7 @@ for (const [name, objects, expected] of CASES) {
 
 const DUAL = [pool('a', ['192.0.2.0/29', '192.0.2.9/32', '2001:db8::/64']), bgp('a', { aggregationLengthV6: 64 })]
 
-test('lines for FRR have a number and the name of their family', () => {
+test('formatPrefixLists numbers FRR entries and names each list after its IP family', () => {
   assert.deepEqual(printed(DUAL, 'frr'), [
     'ip prefix-list metallb-ipv4 seq 5 permit 192.0.2.0/29 ge 32',
     'ip prefix-list metallb-ipv4 seq 10 permit 192.0.2.9/32',
@@ -82,7 +101,7 @@ test('lines for FRR have a number and the name of their family', () => {
   ])
 })
 
-test('BIRD has a set for each family', () => {
+test('formatPrefixLists emits one BIRD prefix set per IP family', () => {
   assert.deepEqual(printed(DUAL, 'bird'), [
     'define metallb_ipv4 = [',
     '  192.0.2.0/29{32,32},',
@@ -94,14 +113,14 @@ test('BIRD has a set for each family', () => {
   ])
 })
 
-test('the prefixes of any range contain each of its addresses once, and no others', () => {
+test('rangeToCidrs covers every address of a range exactly once and no other address', () => {
   const base = parseIp('192.0.2.0')?.bits ?? 0n
   for (let first = 0n; first < 20n; first++) {
     for (let last = first; last < 40n; last++) {
       const range = { family: 'ipv4', first: base + first, last: base + last } as const
       let next = range.first
       for (const prefix of prefixesIn(range)) {
-        assert.deepEqual(parseCidr(formatCidr(prefix)), prefix, 'it has no host bits')
+        assert.deepEqual(parseCidr(formatCidr(prefix)), prefix, 'the prefix must have no host bits set')
         assert.equal(prefix.first, next)
         next = rangeOf(prefix).last + 1n
       }

@@ -1,22 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The routes that speakers may send for the pools, as few prefixes, and these in the languages of routers. */
+/**
+ * Computes the minimal set of prefixes that covers the routes speakers may advertise for the pools, and formats it as
+ * FRR, BIRD or Cisco IOS configuration.
+ */
 import { type Family, WIDTH } from '../../../lib/ip.ts'
 import { type Cidr, formatCidr, mask, type Range, rangeOf } from '../../../lib/prefix.ts'
 import type { Model } from '../../../model/model.ts'
 
-/** All routes inside `prefix` that are `routeBits` long. */
+/** One prefix list entry, which permits all routes within `prefix` whose prefix length is `routeBits`. */
 export type Permitted = Readonly<{ prefix: Cidr; routeBits: number }>
 
 export const ROUTER_LANGUAGES = ['frr', 'bird', 'cisco'] as const
 export type RouterLanguage = (typeof ROUTER_LANGUAGES)[number]
 
 const FAMILIES: readonly Family[] = ['ipv4', 'ipv6']
-/** Leaves room to add lines by hand, as routers do. */
+/** Step between sequence numbers. As on routers, the gaps allow entries to be inserted by hand. */
 const SEQUENCE_STEP = 5
 
 /**
- * The routes of one family that the BGPAdvertisements allow, sorted by address. If there are no BGPAdvertisements, each
- * address of each pool has a route of its own.
+ * Returns the prefix list entries for the routes of one IP family that the BGPAdvertisements produce, sorted by
+ * address. Without any BGPAdvertisement, assumes a host route for every pool address.
  */
 export function permittedRoutes({ pools, bgpByPool }: Model, family: Family, isAdvertised: boolean): Permitted[] {
   const key = family === 'ipv4' ? 'aggregationLength' : 'aggregationLengthV6'
@@ -34,14 +37,14 @@ export function permittedRoutes({ pools, bgpByPool }: Model, family: Family, isA
   return permitted.toSorted((a, b) => (a.prefix.first < b.prefix.first ? -1 : a.prefix.first > b.prefix.first ? 1 : 0))
 }
 
-/** The range with all of each route that contains one of its addresses. */
+/** Extends a range to the boundaries of the aggregate routes of length `routeBits` that contain its addresses. */
 function widened({ family, first, last }: Range, routeBits: number): Range {
   const [start, end] = [first, last].map((bits) => ({ family, first: mask({ family, bits }, routeBits).bits }))
   if (!start || !end) throw new RangeError('a range has two ends')
   return { family, first: start.first, last: rangeOf({ ...end, prefixBits: routeBits }).last }
 }
 
-/** Joins ranges of one family that overlap or touch. */
+/** Merges overlapping or adjacent ranges of one IP family. */
 function united(ranges: readonly Range[]): Range[] {
   const result: Range[] = []
   for (const range of ranges.toSorted((a, b) => (a.first < b.first ? -1 : 1))) {
@@ -52,7 +55,7 @@ function united(ranges: readonly Range[]): Range[] {
   return result
 }
 
-/** The fewest prefixes that contain all addresses of the range and no others. */
+/** Converts an address range to the smallest list of CIDRs that covers it exactly. */
 export function prefixesIn({ family, first, last }: Range): Cidr[] {
   const prefixes: Cidr[] = []
   for (let start = first; start <= last; ) {
@@ -68,14 +71,17 @@ export function prefixesIn({ family, first, last }: Range): Cidr[] {
   return prefixes
 }
 
-/** The lists `metallb-ipv4` and `metallb-ipv6`, with underscores for BIRD. A family without routes has no list. */
+/**
+ * Formats the prefix lists `metallb-ipv4` and `metallb-ipv6` in the given router syntax (BIRD names use underscores).
+ * An IP family without routes is omitted.
+ */
 export function prefixLists(model: Model, isAdvertised: boolean, language: RouterLanguage): string {
   const lists = FAMILIES.map((family) => ({ family, permitted: permittedRoutes(model, family, isAdvertised) }))
   const format = language === 'bird' ? birdSet : prefixList
   return lists.map(({ family, permitted }) => (permitted.length === 0 ? '' : format(family, permitted))).join('')
 }
 
-/** FRR has the syntax of Cisco IOS here. */
+/** Formats a prefix list for FRR or Cisco IOS, which share this syntax. */
 function prefixList(family: Family, permitted: readonly Permitted[]): string {
   const command = family === 'ipv4' ? 'ip' : 'ipv6'
   const lines = permitted.map(({ prefix, routeBits }, index) => {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Connects to an address many times a second and says how long nobody could. It sends its packets past the kernel's
- * rules: on a node of the cluster, kube-proxy would lead a connection straight to the Pods, so it would succeed whoever
- * answers for the address, or if nobody does.
+ * Implements `metallb probe-address`, which connects to an address many times per second and reports the longest
+ * outage. It sends raw frames to bypass netfilter: on a cluster node, kube-proxy would route a normal connection
+ * directly to the Pods, so it would succeed even if no node announced the address.
  */
 import { setInterval } from 'node:timers/promises'
 import { numberOf } from '../../../l2/protocol.ts'
@@ -16,22 +16,31 @@ import { usage } from '../exit.ts'
 import { acceptedPort, type End, encodeSegment } from './syn.ts'
 import { findWay, type Way } from './way.ts'
 
-/** Both in their units on the command line: seconds and milliseconds. */
+/**
+ * Flags of `probe-address`: `for` is the duration in seconds, and `every` is the interval between attempts in
+ * milliseconds.
+ */
 export type ProbeOptions = Readonly<{ for: number; every: number }>
 
-/** A client gives up, or its kernel repeats the packet, which would hide a loss. */
+/**
+ * Time within which a SYN must be acknowledged. After it, a client would give up or retransmit the SYN, which would
+ * hide the loss.
+ */
 const ACCEPTED_WITHIN_MS = 1000
 const FIRST_PORT = 32_768
 const PORTS = 28_000
 
-/** One attempt to connect, in milliseconds of any clock. */
+/** One TCP connection attempt: when it was sent, in milliseconds on an arbitrary clock, and whether it was accepted. */
 export type Attempt = { readonly atMs: number; isAccepted: boolean }
 
-/** Prints `1500 connections, 3 failed, longest gap 40 ms`. Throws a Fault if the address cannot be reached at all. */
+/**
+ * Probes the endpoint and prints a summary such as `1500 connections, 3 failed, longest gap 40 ms`. Throws an
+ * OperationalError if no attempt succeeds.
+ */
 export async function main(place: string, options: ProbeOptions): Promise<void> {
   const { ip, port } = placeOf(place)
   const links = openLinks()
-  // In the Pod of a speaker, the memberlist's address is that of the Node.
+  // In a speaker Pod, the memberlist bind address is the node's address.
   const way = await findWay(ip, links.list(), process.env['METALLB_ML_BIND_ADDR'] ?? null)
   links.close()
   const tcp = openTcpPort(ip, way.link)
@@ -66,7 +75,7 @@ async function ask({ way, tcp, from, to }: Line, options: ProbeOptions): Promise
       askedMs = nowMs
     }
     if (nowMs > untilMs + ACCEPTED_WITHIN_MS) break
-    if (nowMs > untilMs) continue // the last answers are on their way
+    if (nowMs > untilMs) continue // Stop sending, but wait for the replies that are still in flight.
     const port = FIRST_PORT + (questions.length % PORTS)
     questions.push({ atMs: nowMs, isAccepted: false })
     tcp.send(encodeSegment('open', { ...from, port }, { ...to, mac: way.mac }))
@@ -74,7 +83,7 @@ async function ask({ way, tcp, from, to }: Line, options: ProbeOptions): Promise
   return questions
 }
 
-/** The last question with this port, of so many. */
+/** Returns the index of the latest of `count` attempts that used the given source port. */
 function indexOf(port: number, count: number): number {
   const first = port - FIRST_PORT
   return first + Math.floor((count - 1 - first) / PORTS) * PORTS
@@ -89,8 +98,9 @@ function placeOf(place: string): Omit<End, 'mac'> {
 }
 
 /**
- * The longest time in which no client could connect: from the last attempt that was accepted before a loss until the next
- * one that is. 0: none was lost. Losses at an end count until the first or last attempt.
+ * Returns the longest outage in milliseconds, measured from the last accepted attempt before a loss to the next
+ * accepted attempt. Losses at the start or end are measured to the first or last attempt. Returns 0 if no attempt was
+ * lost.
  */
 export function longestGapMs(attempts: readonly Readonly<Attempt>[]): number {
   let longest = 0

@@ -8,14 +8,16 @@ import { acceptedPort, encodeSegment } from './syn.ts'
 const NODE = { mac: '02:00:00:00:00:0b', ip: 0xc0_a8_01_0b, port: 40_000 }
 const ADDRESS = { mac: '02:00:00:00:00:0c', ip: 0xc0_a8_01_f0, port: 80 }
 
-/** All 16-bit words with the checksum in them add up to ffff (RFC 1071). */
+/**
+ * Returns the one's complement sum of the 16-bit words, which is 0xffff if they include a correct checksum (RFC 1071).
+ */
 function sum(bytes: Uint8Array, start = 0): number {
   let total = start
   for (let at = 0; at < bytes.length; at += 2) total += ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0)
   return (total & 0xffff) + (total >>> 16)
 }
 
-test('a SYN has its addresses, its ports and correct checksums', () => {
+test('encodeTcpSegment encodes a SYN with the given addresses and ports and valid checksums', () => {
   const frame = encodeSegment('open', NODE, ADDRESS)
   assert.match(toHex(frame), /^02000000000c02000000000b08004500002800000000/)
   assert.equal(toHex(frame.subarray(26, 38)), 'c0a8010bc0a801f09c400050')
@@ -31,13 +33,13 @@ const ANSWERS: [string, string, number | null][] = [
     40_000,
   ],
   [
-    'accepted, with options of IP',
+    'SYN-ACK with IP options',
     `${ETHERNET}46000030000040004006b67ac0a801f0c0a8010b01010101 00509c4000000001000000026012faf00000000002 0405b4`,
     40_000,
   ],
   ['refused', `${ETHERNET}45000028000040004006b67ac0a801f0c0a8010b00509c400000000100000002 5014faf000000000`, null],
   [
-    'another protocol',
+    'non-TCP packet',
     `${ETHERNET}45000028000040004011b67ac0a801f0c0a8010b00509c400000000100000002 5012faf000000000`,
     null,
   ],
@@ -49,10 +51,11 @@ const ANSWERS: [string, string, number | null][] = [
   ],
 ]
 for (const [name, hex, port] of ANSWERS) {
-  test(`an answer: ${name}`, () => assert.equal(acceptedPort(fromHex(hex.replaceAll(' ', ''))), port))
+  test(`parseSynAckPort returns the local port only for a complete SYN-ACK: ${name}`, () =>
+    assert.equal(acceptedPort(fromHex(hex.replaceAll(' ', ''))), port))
 }
 
-/** An attempt every 10 ms: `+` was accepted, `-` was not. */
+/** Builds connection attempts 10 ms apart from a string in which `+` is accepted and `-` is lost. */
 const attempts = (signs: string): Attempt[] =>
   signs.split('').map((sign, at) => ({ atMs: at * 10, isAccepted: sign === '+' }))
 const GAPS: [string, number][] = [
@@ -65,5 +68,6 @@ const GAPS: [string, number][] = [
   ['----', 30],
 ]
 for (const [signs, gapMs] of GAPS) {
-  test(`the longest gap of "${signs}" is ${gapMs} ms`, () => assert.equal(longestGapMs(attempts(signs)), gapMs))
+  test(`computeLongestOutageMs for the attempts "${signs}" is ${gapMs} ms`, () =>
+    assert.equal(longestGapMs(attempts(signs)), gapMs))
 }

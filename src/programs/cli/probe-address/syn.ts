@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The first packet of a TCP connection over IPv4 (RFC 791, RFC 9293) in an Ethernet frame, and its answer. Offsets in
- * bytes; an answer may have options after both headers:
+ * Encodes TCP SYN and RST segments over IPv4 (RFC 791, RFC 9293) as Ethernet frames, and parses the SYN-ACK. Offsets
+ * are in bytes. A reply may have options after the IP and TCP headers.
  *
  *   0        6        12    14          23     24    26      30      34     36     38    42    46       47     48    50   54
  *   +--------+--------+-----+-----------+------+-----+-------+-------+------+------+-----+-----+--------+------+-----+----+
- *   |eth dst |eth src |0800 |length, TTL|proto |sum  |source |target |source|target|seq  |ack  |length  |flags |room |sum |
+ *   |eth dst |eth src |0800 |length, TTL|proto |sum  |source |target |source|target|seq  |ack  |length  |flags |win  |sum |
  *   |        |        |     |...        |  6   |     |IP     |IP     |port  |port  |     |     |5 words |2, 18 |     |... |
  *   +--------+--------+-----+-----------+------+-----+-------+-------+------+------+-----+-----+--------+------+-----+----+
  */
 import { parseMac } from '../../../lib/bytes.ts'
 
-/** An end of the connection: its MAC address as text, its IPv4 address as a 32-bit number. */
+/** One endpoint of a TCP connection: its MAC address as text, its IPv4 address as a 32-bit number, and its port. */
 export type End = Readonly<{ mac: string; ip: number; port: number }>
 
 const IP_AT = 14
@@ -22,7 +22,10 @@ const FLAGS_OF = { open: 2, reset: 4 } as const
 const SYN_ACK = 18
 const ALL_FLAGS = 0x3f
 
-/** `open` asks for a connection, and `reset` ends it when it was accepted. */
+/**
+ * Encodes an Ethernet frame with a TCP SYN (`open`), or with the RST (`reset`) that aborts the connection once it has
+ * been accepted.
+ */
 export function encodeSegment(what: keyof typeof FLAGS_OF, from: End, to: End): Uint8Array {
   const bytes = new Uint8Array(FRAME_BYTES)
   const view = new DataView(bytes.buffer)
@@ -37,16 +40,17 @@ export function encodeSegment(what: keyof typeof FLAGS_OF, from: End, to: End): 
   view.setUint16(IP_AT + 10, checksum(view, IP_AT, TCP_AT))
   view.setUint16(TCP_AT, from.port)
   view.setUint16(TCP_AT + 2, to.port)
-  view.setUint32(TCP_AT + 4, (from.port << 8) + (what === 'open' ? 0 : 1)) // any number, and the one after it
+  // The initial sequence number is arbitrary, and the RST uses the next one.
+  view.setUint32(TCP_AT + 4, (from.port << 8) + (what === 'open' ? 0 : 1))
   view.setUint16(TCP_AT + 12, (5 << 12) | FLAGS_OF[what])
   view.setUint16(TCP_AT + 14, 0xffff)
-  // The pseudo header has both addresses, the protocol and the length.
+  // The TCP pseudo-header consists of both IP addresses, the protocol and the segment length.
   const pseudo = TCP + (FRAME_BYTES - TCP_AT)
   view.setUint16(TCP_AT + 16, checksum(view, IP_AT + 12, FRAME_BYTES, pseudo))
   return bytes
 }
 
-/** The port of ours that an accepted connection is for; null: the frame accepts none. */
+/** Returns the destination (local) port of a TCP SYN-ACK frame, or null if the frame is anything else. */
 export function acceptedPort(frame: Uint8Array): number | null {
   if (frame.length < FRAME_BYTES) return null
   const view = new DataView(frame.buffer, frame.byteOffset, frame.byteLength)
@@ -55,7 +59,7 @@ export function acceptedPort(frame: Uint8Array): number | null {
   return (view.getUint8(tcpAt + 13) & ALL_FLAGS) === SYN_ACK ? view.getUint16(tcpAt + 2) : null
 }
 
-/** RFC 1071, over 16-bit words. */
+/** Computes the Internet checksum (RFC 1071) of the bytes in [from, to), with `start` as the initial sum. */
 function checksum(view: DataView, from: number, to: number, start = 0): number {
   let sum = start
   for (let at = from; at < to; at += 2) sum += view.getUint16(at)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The way to an IPv4 address: the link on which somebody answers for it, or else the default gateway. */
+/**
+ * Resolves the next hop for an IPv4 address with ARP: the host that replies for the address on a local link, or else
+ * the default gateway.
+ */
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { decode } from '../../../l2/arp.ts'
@@ -19,12 +22,12 @@ const PAUSE_MS = 20
 type Sender = Readonly<{ link: Link; source: string }>
 
 /**
- * Knows the MAC address as a client's kernel does: it believes whoever announces the address, and asks again if there are
- * no answers any more.
+ * Tracks the MAC address of the next hop like a client's neighbor cache. It accepts any ARP packet that announces the
+ * address, including gratuitous ARP, and is re-resolved when replies stop.
  */
 export class Way {
   readonly link: Link
-  /** The permanent address of the link, from which all packets are sent. */
+  /** Permanent IPv4 address of the link, used as the source of all packets. */
   readonly source: string
   mac: string
   readonly #ip: number
@@ -38,7 +41,7 @@ export class Way {
     this.#port = port
   }
 
-  /** Reads what was announced since the last call. */
+  /** Updates the MAC address from the ARP packets received since the last call. */
   follow(): void {
     this.mac = heard(this.#port, this.#ip) ?? this.mac
   }
@@ -53,8 +56,9 @@ export class Way {
 }
 
 /**
- * `nodeAddress` is known to be permanent; null if there is no such address. Throws a Fault if nobody answers, if no link has
- * a permanent IPv4 address, or without CAP_NET_RAW.
+ * Resolves the next hop for `ip` by sending ARP requests on all local links, first for the address and then for the
+ * default gateways. `nodeAddress` is an address known to be permanent, or null. Throws an OperationalError if no host
+ * replies, if no link has a permanent IPv4 address, or without CAP_NET_RAW.
  */
 export async function findWay(ip: number, links: readonly Link[], nodeAddress: string | null): Promise<Way> {
   const local = [...localLinks(links, []).values()].filter(({ addresses, mac }) => addresses.length > 0 && mac)
@@ -85,7 +89,10 @@ export async function findWay(ip: number, links: readonly Link[], nodeAddress: s
   throw new Fault({ code: 'unreachable' }, 'nobody answers for the address, and no default gateway does')
 }
 
-/** The gateways of default routes, from the text of the kernel's table: numbers in the order of this machine. */
+/**
+ * Parses the contents of /proc/net/route, whose addresses are in host byte order, and returns the gateways of the
+ * default routes.
+ */
 export function gatewaysIn(table: string): readonly number[] {
   const rows = table.split('\n').map((line) => line.split('\t'))
   return rows.flatMap(([, destination, gateway = '']) => {
@@ -102,7 +109,7 @@ function formatIpv4(ip: number): string {
   return formatIp({ family: 'ipv4', bits: BigInt(ip) })
 }
 
-/** The last MAC address that was said to have the address. */
+/** Drains the socket and returns the MAC address from the latest ARP packet sent by `ip`, or null if there is none. */
 function heard(port: AnswerPort, ip: number): string | null {
   let mac: string | null = null
   for (let frame = port.receive(); frame; frame = port.receive()) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The speakers' part of a step: what each node announces for each Service, or why it does not. */
+/** Simulates the speakers for one step of `simulate`: what each node announces for each Service, or why it does not. */
 
 import { type Route, uniteRoutes } from '../../../bgp/route.ts'
 import { compareTexts } from '../../../lib/order.ts'
@@ -15,7 +15,9 @@ import { type Cluster, objectsOf } from './cluster.ts'
 
 export type L2Row = Readonly<{ ip: string; node: string; interfaces: readonly string[] | 'all' }>
 
-/** A route as it is sent, merged from all Services that have its prefix on this session. */
+/**
+ * A BGP route as a node would send it to one peer, merged from all Services that originate its prefix on that session.
+ */
 export type BgpRow = Readonly<{
   node: string
   peer: string
@@ -33,19 +35,25 @@ export type Announced = Readonly<{ l2: readonly L2Row[]; bgp: readonly BgpRow[];
 
 const NOTHING: Announced = { l2: [], bgp: [], silent: [] }
 
-/** `world` is null without a configuration: nothing is announced. `speakers` are the nodes with a running one. */
+/**
+ * Input of the simulated speakers. `state` is null if there is no valid configuration, in which case nothing is
+ * announced. `speakers` lists the nodes with a running speaker.
+ */
 type Site = Readonly<{ world: World | null; speakers: readonly string[] }>
 
+/** Computes the Layer 2 announcements and BGP routes of all simulated speakers, using the real planner. */
 export class Announcements {
   readonly #world: World | null
   readonly #speakers: readonly string[]
   readonly #groups: readonly (readonly string[])[]
   readonly #endpoints: ReadonlyMap<string, readonly Endpoint[]>
-  /** `node peer prefix` → the merged route, for prefixes that several Services have. */
+  /** Merged routes for prefixes that several Services originate, keyed by `node peer prefix`. */
   readonly #united = new Map<string, Route>()
   readonly #shared: ReadonlySet<string>
 
-  /** `services` must be all Services, because several may have the same prefix. */
+  /**
+   * Creates the simulator. `services` must contain all Services, because several of them may originate the same prefix.
+   */
   constructor(cluster: Cluster, { world, speakers }: Site, services: readonly Assigned[]) {
     this.#speakers = speakers.toSorted()
     this.#groups = world ? alikeNodes(world) : []
@@ -54,7 +62,10 @@ export class Announcements {
     this.#shared = this.#unite(services.filter(isAnnounced))
   }
 
-  /** Returns what all nodes do for this Service; empty if they leave it alone or it has no address. */
+  /**
+   * Returns the Layer 2 announcements, BGP routes and skip reasons of all nodes for a Service. The result is empty if
+   * the speakers ignore the Service or it has no address.
+   */
   of(assigned: Assigned): Announced {
     if (!isAnnounced(assigned)) return NOTHING
     if (!this.#world) return { ...NOTHING, silent: this.#speakers.flatMap(withoutConfiguration) }
@@ -78,8 +89,8 @@ export class Announcements {
   }
 
   /**
-   * Whether the announcing node is unknown because the files contain no EndpointSlice, as is usual in a repository.
-   * With an endpoint on every node, some node would announce the Service.
+   * Returns true if the announcing node cannot be determined only because the manifests contain no EndpointSlices, as
+   * is usual in a repository. That is the case if the Service would be announced given an endpoint on every node.
    */
   isUnknown(assigned: Assigned): boolean {
     const world = this.#world
@@ -90,7 +101,7 @@ export class Announcements {
     return this.#speakers.some((node) => planBgp(service, everywhere, { world, node }).announce)
   }
 
-  /** Returns the plan of each node with a running speaker. Nodes whose plans cannot differ share one. */
+  /** Returns the BGP plan of each node with a running speaker. Equivalent nodes share one plan. */
   #plans(assigned: Assigned): ReadonlyMap<string, BgpPlan> {
     const plans = new Map<string, BgpPlan>()
     if (!this.#world) return plans
@@ -123,7 +134,10 @@ export class Announcements {
       : rows.toSorted((a, b) => compareTexts(a.peer, b.peer) || compareTexts(a.prefix, b.prefix))
   }
 
-  /** Merges the routes of prefixes that several Services have, and returns these prefixes; most have only one. */
+  /**
+   * Merges the routes for prefixes that several Services originate, and returns those prefixes. Most prefixes belong to
+   * a single Service.
+   */
   #unite(services: readonly Assigned[]): ReadonlySet<string> {
     const seen = new Map<string, Assigned[]>()
     for (const assigned of services) {
@@ -173,7 +187,7 @@ function endpointsOf(cluster: Cluster): ReadonlyMap<string, readonly Endpoint[]>
   return all
 }
 
-/** Without a configuration, no advertisement includes any node. */
+/** Returns the skip reasons of a node when there is no configuration and therefore no advertisement selects it. */
 function withoutConfiguration(node: string): readonly SilentRow[] {
   return [
     { node, protocol: 'bgp', reason: 'notOwner' },
@@ -181,7 +195,10 @@ function withoutConfiguration(node: string): readonly SilentRow[] {
   ]
 }
 
-/** The output of `simulate` is stable, and has MetalLB's words only: there, a node without the interface is no owner. */
+/**
+ * Maps a skip reason to one of MetalLB's, because the output of `simulate` is a stable interface. MetalLB reports a
+ * node that is missing the interface as `notOwner`.
+ */
 function wordOf(reason: SilenceReason): SilenceReason {
   return reason === 'announceFailed' ? 'notOwner' : reason
 }

@@ -8,9 +8,9 @@ import { parseArguments } from './arguments.ts'
 const words = (line: string): string[] => line.split(' ').filter((word) => word !== '')
 
 const STEPS: readonly (readonly [string, string, unknown])[] = [
-  ['one step', 'a.yaml b', [[['a.yaml', 'b'], []]]],
+  ['parses paths without --then as one step', 'a.yaml b', [[['a.yaml', 'b'], []]]],
   [
-    '--then takes the paths behind it, --delete belongs to it',
+    'assigns the paths and --delete flags after each --then to a new step',
     'a --then b c --delete Service/x/y --then --delete Node/n - -o json d',
     [
       [['a'], []],
@@ -19,7 +19,7 @@ const STEPS: readonly (readonly [string, string, unknown])[] = [
     ],
   ],
   [
-    'options may stand anywhere',
+    'accepts global flags at any position',
     '-o table a --lb-class x --then b',
     [
       [['a'], []],
@@ -29,7 +29,7 @@ const STEPS: readonly (readonly [string, string, unknown])[] = [
 ]
 
 for (const [name, line, expected] of STEPS) {
-  test(`steps: ${name}`, () => {
+  test(`parseSimulateArguments ${name}`, () => {
     const { steps } = parseArguments(...simulateArguments(words(line)))
     assert.deepEqual(
       steps.map(({ paths, deletions }) => [paths, deletions.map(({ key }) => key)]),
@@ -38,13 +38,13 @@ for (const [name, line, expected] of STEPS) {
   })
 }
 
-test('--ignore-exclude-lb is given, denied or left to the Nodes', () => {
+test('parseSimulateArguments parses --ignore-exclude-lb as true, false or unset', () => {
   const lines = ['a', 'a --ignore-exclude-lb', 'a --ignore-exclude-lb=true', 'a --ignore-exclude-lb=false']
   const given = lines.map((line) => parseArguments(...simulateArguments(words(line))).ignoreExcludeLabel)
   assert.deepEqual(given, [null, true, true, false])
 })
 
-test('every option is read', () => {
+test('parseSimulateArguments parses every option', () => {
   const line = 'a -o table --speakers n1,n2 --interfaces n1=eth0,eth1 --interfaces n2= --namespace lb --lb-class x,y'
   const { steps: _, ...options } = parseArguments(
     ...simulateArguments([...words(line), '--networks=n1=10.0.0.7/8', '--ignore-exclude-lb']),
@@ -66,22 +66,34 @@ test('every option is read', () => {
 
 const REFUSED: readonly (readonly [string, string, RegExp])[] = [
   ['nothing', '', /^expected PATH\.\.\., got none$/],
-  ['nothing before --then', '--then a', /^name a file or a directory/],
-  ['an unknown option', 'a --foo', /^there is no flag --foo$/],
-  ['a value that is missing', 'a --namespace', /^--namespace needs a value/],
-  ['another format', 'a -o yaml', /^--output is "yaml", which is not one of json, table$/],
+  ['a missing path before --then', '--then a', /^name a file or a directory/],
+  ['an unknown flag', 'a --foo', /^there is no flag --foo$/],
+  ['a flag without its value', 'a --namespace', /^--namespace needs a value/],
+  ['an unknown output format', 'a -o yaml', /^--output is "yaml", which is not one of json, table$/],
   ['--delete in the first step', 'a --delete Node/n', /^--delete belongs to a --then/],
-  ['--then with nothing', 'a --then --then b', /^--then needs a file/],
-  ['stdin twice', '- --then -', /^- is named twice/],
-  ['a kind that decides nothing', 'a --then --delete Deployment/x/y', /"Deployment" is no kind that decides anything/],
-  ['a namespaced object without namespace', 'a --then --delete Service/x', /expected Service\/NAMESPACE\/NAME/],
-  ['a Node with a namespace', 'a --then --delete Node/x/y', /expected Node\/NAME/],
-  ['a network without a length', 'a --networks n1=10.0.0.1', /^--networks: "10\.0\.0\.1" is no network; expected/],
-  ['interfaces of nobody', 'a --interfaces eth0', /^--interfaces eth0: expected NODE=eth0,eth1/],
+  ['an empty --then step', 'a --then --then b', /^--then needs a file/],
+  ['stdin specified twice', '- --then -', /^- is named twice/],
+  [
+    '--delete of an unsupported kind',
+    'a --then --delete Deployment/x/y',
+    /"Deployment" is no kind that decides anything/,
+  ],
+  [
+    '--delete of a namespaced object without a namespace',
+    'a --then --delete Service/x',
+    /expected Service\/NAMESPACE\/NAME/,
+  ],
+  ['--delete of a Node with a namespace', 'a --then --delete Node/x/y', /expected Node\/NAME/],
+  [
+    '--networks without a prefix length',
+    'a --networks n1=10.0.0.1',
+    /^--networks: "10\.0\.0\.1" is no network; expected/,
+  ],
+  ['--interfaces without a node name', 'a --interfaces eth0', /^--interfaces eth0: expected NODE=eth0,eth1/],
 ]
 
 for (const [name, line, expected] of REFUSED) {
-  test(`refused: ${name}`, () => {
+  test(`parseSimulateArguments rejects ${name}`, () => {
     assert.throws(
       () => parseArguments(...simulateArguments(words(line))),
       (thrown: unknown) => {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the arguments of `simulate` mean, step by step. */
+/** Parses the command-line arguments of `simulate` into a sequence of steps and global options. */
 import { keyOf } from '../../../lib/object.ts'
 import { type Cidr, parseCidr } from '../../../lib/prefix.ts'
 import { METALLB_KINDS } from '../../../manifests/schema.ts'
@@ -10,25 +10,31 @@ import { SIMULATE_FLAGS } from './flags.ts'
 
 export type StepArguments = Readonly<{ paths: readonly string[]; deletions: readonly Deletion[] }>
 
-/** `key` is as in lib/object.ts, `text` is what the user wrote. */
+/**
+ * An object named by `--delete`. `key` is the object key as defined in lib/object.ts, and `text` is the flag value as
+ * typed.
+ */
 export type Deletion = Readonly<{ key: string; text: string }>
 
 export type SimulateArguments = Readonly<{
-  /** The first step deletes nothing. */
+  /** The steps in order. The first step has no deletions. */
   steps: readonly StepArguments[]
   output: 'json' | 'table'
-  /** Null: every Node has a running speaker. */
+  /** Nodes with a running speaker, or null for all Nodes. */
   speakers: readonly string[] | null
   interfaces: ReadonlyMap<string, ReadonlySet<string>>
   networks: ReadonlyMap<string, readonly Cidr[]>
   namespace: string
   classes: readonly string[]
-  /** Null: not given, so the Nodes decide. */
+  /** Value of --ignore-exclude-lb. If null, the flag was not given and the behavior is inferred from the Nodes. */
   ignoreExcludeLabel: boolean | null
   prefersReady: boolean
 }>
 
-/** Throws a Fault that says what is wrong with the arguments. `values` are those of all `args`. */
+/**
+ * Parses the arguments of `simulate`. `values` are the flags parsed from all of `args`. Throws a usage error that
+ * describes the invalid argument.
+ */
 export function parseArguments(values: Values<typeof SIMULATE_FLAGS>, args: readonly string[]): SimulateArguments {
   const [first, ...later] = stepsIn(args)
   if (!first || first.paths.length === 0) throw usage('name a file or a directory of manifests, or - for stdin')
@@ -51,7 +57,7 @@ export function parseArguments(values: Values<typeof SIMULATE_FLAGS>, args: read
   }
 }
 
-/** The arguments before, between and after each `--then` are read as those of a command of their own. */
+/** Splits the arguments at each `--then` and parses each part as a separate command line. */
 function stepsIn(args: readonly string[]): readonly StepArguments[] {
   const then = args.findIndex((arg) => /^--?then$/.test(arg))
   const { words, values } = readFlags(SIMULATE_FLAGS, then === -1 ? args : args.slice(0, then), {}, '[PATH]...')
@@ -81,7 +87,7 @@ function readDeletion(text: string): Deletion {
   return { key: keyOf(kind, namespace, name), text }
 }
 
-/** Reads the values of a flag of the form `NODE=a,b`. A node may be named several times. */
+/** Parses the values of a flag of the form `NODE=a,b`. Values for a repeated node are combined. */
 function byNode(flag: string, texts: readonly string[], example: string): ReadonlyMap<string, ReadonlySet<string>> {
   const words = new Map<string, ReadonlySet<string>>()
   for (const text of texts) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The controller's part of a step: which Service holds which address. As in a running controller, one allocator serves
- * all steps. In each step it gets the current Services and decides on all of them.
+ * Simulates the controller for one step of `simulate`: which Service is assigned which address. As in a running
+ * controller, one allocator is used for all steps. Each step passes it the current Services and reconciles all of them.
  */
 
 import { Allocator, type Applicant } from '../../../ipam/allocator.ts'
@@ -20,11 +20,14 @@ import { holdingOf, standInFor } from '../../controller/holding.ts'
 import { StoredPromises } from '../../controller/stored-promises.ts'
 import type { Cluster } from './cluster.ts'
 
-/** Result of a step for one Service. `service` has its addresses, as in its status afterwards. */
+/**
+ * The simulated allocation result for one Service. `service` carries the addresses that its status would contain after
+ * the step.
+ */
 export type Assigned = Readonly<{
   service: Service
   handled: boolean
-  /** The Service with the addresses that speakers announce if they can; null: they leave it alone. */
+  /** The Service with the addresses that speakers try to announce, or null if speakers ignore it. */
   announced: Service | null
   ips: readonly string[]
   pool: string | null
@@ -32,20 +35,21 @@ export type Assigned = Readonly<{
   events: readonly ServiceEvent[]
 }>
 
-/** By key of the Service. */
+/** The simulated allocation results of one step, by Service key (`namespace/name`). */
 export type Assignment = ReadonlyMap<string, Assigned>
 
 type Draft = Applicant & { refusal: Refusal | null; events: readonly ServiceEvent[] }
 
-/** A Service with its addresses, and its manifest. */
+/** A Service with its current addresses, and the manifest it was parsed from. */
 type Present = { readonly object: KubeObject; service: Service }
 
+/** Runs the controller's allocator over the steps of a simulation and keeps its state between steps. */
 export class Assigner {
   readonly #classes: readonly string[]
   readonly #networks: readonly NodeNetwork[]
-  /** The Services that we handle, and stand-ins for those that cannot be read. */
+  /** The Services that MetalLB handles, plus placeholders for those that cannot be parsed. */
   readonly #drafts = new Map<string, Draft>()
-  /** Keys of the LoadBalancers of other classes. */
+  /** Keys of the LoadBalancer Services with another loadBalancerClass. */
   #foreign: ReadonlySet<string> = new Set()
   readonly #allocator = new Allocator(this.#drafts)
   /** The Services after the previous step. */
@@ -54,10 +58,13 @@ export class Assigner {
   readonly #promises: StoredPromises
   /** The AddressReservations after the previous step. */
   #reservations: ReadonlySet<KubeObject> = new Set()
-  /** The steps follow the newest note at once, so no kept address gets too old. */
+  /**
+   * Simulated time. It advances to the newest retention record, so that no retained address expires during a
+   * simulation.
+   */
   #nowMs = 0
 
-  /** `classes` is the value of --lb-class; `networks` are those of --networks. */
+  /** Creates the simulator. `classes` is the value of --lb-class, and `networks` is the value of --networks. */
   constructor(classes: readonly string[], networks: readonly NodeNetwork[] = [], namespace = '') {
     this.#namespace = namespace
     this.#promises = new StoredPromises(namespace)
@@ -65,12 +72,12 @@ export class Assigner {
     this.#classes = classes
   }
 
-  /** Counters of the pools, by name; empty without a configuration. */
+  /** Returns the usage counters of the pools, ordered by name. The list is empty without a configuration. */
   counters(): readonly PoolCounters[] {
     return this.#allocator.ledger.counters()
   }
 
-  /** What is wrong with AddressReservations. */
+  /** Returns the validation and allocation problems of the AddressReservations. */
   problems(): readonly Problem[] {
     const refused = [...this.#promises.reservations].flatMap(([name, { reservation }]): Problem[] => {
       const { message = '' } = this.#allocator.reservations.stateOf(name) ?? {}
@@ -81,7 +88,10 @@ export class Assigner {
     return [...this.#promises.problems(), ...refused]
   }
 
-  /** Carries out one step. Without a `model` (the configuration), because of `obstacle`, nothing changes. */
+  /**
+   * Runs the allocator for one step and returns the result for each Service. If `model` (the configuration) is null
+   * because of `blockingError`, no address changes.
+   */
   step(cluster: Cluster, { model, obstacle }: Readonly<{ model: Model | null; obstacle: string }>): Assignment {
     const there = this.#carryOver(cluster)
     this.#allocator.notes.advance(++this.#nowMs)
@@ -130,7 +140,10 @@ export class Assigner {
     notes.load(loaded)
   }
 
-  /** Addresses are kept from the previous step, unless a new manifest has its own status. */
+  /**
+   * Returns the Services of this step. They keep their addresses from the previous step unless a new manifest includes
+   * a status.
+   */
   #carryOver({ objects }: Cluster): ReadonlyMap<string, Present> {
     const there = new Map<string, Present>()
     for (const { object, service } of objects.values()) {
@@ -143,7 +156,10 @@ export class Assigner {
     return there
   }
 
-  /** As in the controller, LoadBalancers of another class keep what they have, and Services of other types are cleared. */
+  /**
+   * Passes the Services to the allocator. As in the controller, LoadBalancers of another class keep their addresses,
+   * and Services of other types release theirs.
+   */
   #enter(there: Iterable<Present>, { unreadable }: Cluster): void {
     const before = new Map(this.#drafts)
     const foreign: Service[] = []
@@ -163,7 +179,7 @@ export class Assigner {
     const keys = new Set(foreign.map(({ key }) => key))
     for (const key of this.#foreign.difference(keys)) {
       this.#allocator.gone(key)
-      this.#allocator.touch(key) // it may be ours now
+      this.#allocator.touch(key) // The Service may now have a class that MetalLB handles.
     }
     this.#foreign = keys
     for (const service of foreign) this.#allocator.foreign(service)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the last step changed, by Service. */
+/** Computes the changes that the last step of `simulate` made to each Service. */
 
 import { isDeepStrictEqual } from 'node:util'
 import type { BgpRow, L2Row } from './announcements.ts'
@@ -8,7 +8,10 @@ import { compareNames, type Scene } from './simulation.ts'
 
 type Owner = Pick<L2Row, 'ip' | 'node'>
 
-/** `before` or `after` is null if the Service does not exist then. */
+/**
+ * A change to a Service's address, Layer 2 node or BGP routes. `before` or `after` is null if the Service does not
+ * exist at that point.
+ */
 export type Change = Readonly<{ namespace: string; name: string }> &
   (
     | Readonly<{ what: 'address'; before: readonly string[] | null; after: readonly string[] | null }>
@@ -16,7 +19,10 @@ export type Change = Readonly<{ namespace: string; name: string }> &
     | Readonly<{ what: 'routes'; before: readonly BgpRow[] | null; after: readonly BgpRow[] | null }>
   )
 
-/** By namespace and name, then address, l2Node, routes. Added and deleted Services always have an `address`. */
+/**
+ * Yields the changes between two simulation steps, ordered by namespace and name, then by `address`, `l2Node` and
+ * `routes`. An added or deleted Service always has an `address` change.
+ */
 export function* changesOf(before: Scene | null, after: Scene): Generator<Change> {
   if (!before) return
   const all = new Map([...before.services, ...after.services])

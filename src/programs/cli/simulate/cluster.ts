@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The objects that exist after a step, and the problems of their documents. The values are immutable. */
+/**
+ * The immutable state of the simulated cluster: the objects that exist after a step, and the problems of their
+ * manifests.
+ */
 import { type KubeObject, keyOfRef, RESERVATION } from '../../../lib/object.ts'
 import type { ObjectRef, Problem } from '../../../lib/problem.ts'
 import type { ManifestObjects } from '../../../manifests/objects.ts'
@@ -7,16 +10,19 @@ import { METALLB_KINDS } from '../../../manifests/schema.ts'
 import { parseService, type Service } from '../../../model/service.ts'
 import { type GlobalServices, withFleetAddress } from '../global-services.ts'
 
-/** `service` is null for all other kinds. */
+/**
+ * An object in the simulated cluster and the manifests it came from. `service` is the parsed Service, or null for other
+ * kinds.
+ */
 export type Stored = Readonly<{ object: KubeObject; service: Service | null; from: ManifestObjects }>
 
 export type Cluster = Readonly<{
   objects: ReadonlyMap<string, Stored>
   /** Services whose manifest could not be parsed and that did not exist before. */
   unreadable: ReadonlyMap<string, KubeObject>
-  /** The usable parts of metallb.io objects whose last document was unusable. */
+  /** The valid parts of metallb.io objects whose latest manifest was invalid. */
   rests: ReadonlyMap<string, KubeObject>
-  /** Problems of documents by key of their object, or '' if that is unknown. */
+  /** Manifest problems by object key, or under '' if the object is unknown. */
   documentProblems: ReadonlyMap<string, readonly Problem[]>
   ignored: ReadonlyMap<string, number>
 }>
@@ -29,7 +35,10 @@ export const EMPTY: Cluster = {
   ignored: new Map(),
 }
 
-/** Applies the objects of a step to the existing ones; unusable documents are left out. */
+/**
+ * Returns the simulated cluster after applying the manifests of one step. Invalid manifests are not applied, but their
+ * problems are recorded.
+ */
 export function applied(before: Cluster, from: ManifestObjects): Cluster {
   const objects = new Map(before.objects)
   const unreadable = new Map(before.unreadable)
@@ -60,7 +69,7 @@ function aboutOf(ref: ObjectRef): string {
   return ref.kind === '' ? '' : keyOfRef(ref)
 }
 
-/** Removes the objects with these keys, and their problems. */
+/** Returns the simulated cluster without the objects that have these keys, and without their problems. */
 export function without(before: Cluster, keys: readonly string[]): Cluster {
   const gone = new Set(keys)
   const keep = <T>(map: ReadonlyMap<string, T>): Map<string, T> => new Map([...map].filter(([key]) => !gone.has(key)))
@@ -73,7 +82,10 @@ export function without(before: Cluster, keys: readonly string[]): Cluster {
   }
 }
 
-/** Errors that make documents of the configuration unusable. GlobalServices and reservations only decide on their Services. */
+/**
+ * Returns the errors that invalidate configuration manifests. GlobalServices and AddressReservations are excluded,
+ * because they affect only their Services.
+ */
 export function flawsOf({ documentProblems }: Cluster): readonly Problem[] {
   return [...documentProblems.values()].flat().filter(({ severity, code, object }) => {
     if (severity !== 'error' || object.kind === 'GlobalService' || object.kind === RESERVATION) return false
@@ -81,7 +93,7 @@ export function flawsOf({ documentProblems }: Cluster): readonly Problem[] {
   })
 }
 
-/** The cluster with what its fleet controller would write to the Services. */
+/** Returns the simulated cluster with the address annotations that the fleet controller would write to the Services. */
 export function withFleetAddresses(cluster: Cluster, globalServices: GlobalServices): Cluster {
   const objects = [...cluster.objects].map(([key, stored]): [string, Stored] => {
     return [key, stored.service ? { ...stored, service: withFleetAddress(stored.service, globalServices) } : stored]
@@ -89,7 +101,9 @@ export function withFleetAddresses(cluster: Cluster, globalServices: GlobalServi
   return globalServices.valid.size === 0 ? cluster : { ...cluster, objects: new Map(objects) }
 }
 
-/** Returns the objects of these documents, as far as they are known. */
+/**
+ * Returns the objects that `errors` refer to, using their valid parts, their previous version, or an empty placeholder.
+ */
 export function unusableIn({ objects, rests }: Cluster, flaws: readonly Problem[]): readonly KubeObject[] {
   const refs = new Map(flaws.map(({ object }) => [aboutOf(object), object]))
   return [...refs].map(([key, { kind, namespace, name }]) => {
@@ -104,18 +118,18 @@ const DEFAULT_NODE: KubeObject = {
   metadata: { name: 'node-1', namespace: '', labels: {}, annotations: {} },
 }
 
-/** All objects. A cluster without Nodes gets one, which is ready and has no labels. */
+/** Returns all objects of the simulated cluster. If there are no Nodes, adds a ready Node without labels. */
 export function objectsOf({ objects }: Cluster): readonly KubeObject[] {
   const all = Array.from(objects.values(), ({ object }) => object)
   return all.some(({ kind }) => kind === 'Node') ? all : [...all, DEFAULT_NODE]
 }
 
-/** Adds the place to a problem of one of the objects. */
+/** Adds the source file, line and column to a problem of an object in the simulated cluster. */
 export function locate({ objects }: Cluster, problem: Problem): Problem {
   return objects.get(keyOfRef(problem.object))?.from.locate(problem) ?? problem
 }
 
-/** Names of all Nodes. */
+/** Returns the names of all Nodes in the simulated cluster. */
 export function nodesOf(cluster: Cluster): readonly string[] {
   return objectsOf(cluster).flatMap(({ kind, metadata }) => (kind === 'Node' ? metadata.name : []))
 }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The command line of `metallb simulate`. The arguments behind `--then` belong to it, so their order matters. */
+/**
+ * Defines the flags of `metallb simulate`. Their order matters, because the arguments after `--then` form a new step.
+ */
 import { LB_CLASS } from '../../flags/daemon-flags.ts'
 import { choice, optionalToggle, optionalWordList, text, texts, toggle } from '../../flags/flag.ts'
 

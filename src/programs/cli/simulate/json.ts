@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Formats the result as JSON, in pieces. 10,000 Services on 100 nodes make about 300 MB of text, of which only the
- * piece of one Service is in memory. All keys are always present, in this order.
+ * Streams the result of `simulate` as JSON. 10,000 Services on 100 nodes produce about 300 MB of text, so only one
+ * Service's chunk is held in memory at a time. All keys are always present and in a fixed order.
  */
 import { jsonInteger } from '../../../lib/json-integer.ts'
 import type { Problem } from '../../../lib/problem.ts'
@@ -9,7 +9,7 @@ import type { Assigned } from './assignment.ts'
 import { changesOf } from './changes.ts'
 import type { Result, Scene } from './simulation.ts'
 
-/** Yields pieces that form one JSON document and a newline. */
+/** Yields the simulation result as chunks that together form one newline-terminated JSON document. */
 export function* jsonOf({ problems, configured, scene, before, pools, ignored }: Result): Generator<string> {
   yield `{"problems":`
   yield* list(problems, problemFields)
@@ -26,7 +26,9 @@ export function* jsonOf({ problems, configured, scene, before, pools, ignored }:
   yield `,\n"ignored":${JSON.stringify(Object.fromEntries(counted))}}\n`
 }
 
-/** Each item has its own line, so that a line in a diff of two outputs is one Service. */
+/**
+ * Yields a JSON array with one item per line, so that each line in a diff of two outputs corresponds to one Service.
+ */
 function* list<T>(items: Iterable<T>, fieldsOf: (item: T) => object): Generator<string> {
   let open = '['
   for (const item of items) {

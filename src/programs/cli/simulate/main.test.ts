@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The program as a process, as a shell or a CI job runs it. */
+/** Tests `metallb simulate` as a subprocess, the way a shell or CI job runs it. */
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -20,15 +20,16 @@ function simulate(args: readonly string[], input = '') {
   return spawnSync(process.execPath, [MAIN, 'simulate', ...args], { cwd: CONTRACT, input, encoding: 'utf8', env })
 }
 
-test('status 0 and JSON where the output is no terminal', () => {
+test('metallb simulate prints JSON and exits with 0 when stdout is not a terminal', () => {
   const { status, stdout, stderr } = simulate(['old-peer.yaml'])
   assert.deepEqual([status, stderr], [0, ''])
   assert.equal(Object.keys(JSON.parse(stdout))[0], 'problems')
 })
 
-test('status 1 for a refused Service', () => assert.equal(simulate(['allocation.yaml']).status, 1))
+test('metallb simulate exits with 1 when allocation fails for a Service', () =>
+  assert.equal(simulate(['allocation.yaml']).status, 1))
 
-test('stdin is read for -, and called - in problems', () => {
+test('metallb simulate reads stdin for - and reports problems under that file name', () => {
   const { status, stdout } = simulate(['-'], readFileSync(join(CONTRACT, 'invalid.yaml'), 'utf8'))
   const { problems }: { problems: { file: string; line: number }[] } = JSON.parse(stdout)
   assert.equal(status, 1)
@@ -38,7 +39,7 @@ test('stdin is read for -, and called - in problems', () => {
   )
 })
 
-test("a Service gets neither a Node's address, nor the first of a network of --networks", () => {
+test("metallb simulate never allocates a Node's address or the network address of a --networks subnet", () => {
   const objects = [
     node('n1', {}, { addresses: [{ type: 'InternalIP', address: '192.0.2.1' }] }),
     pool('lan', ['192.0.2.0/24']),
@@ -50,42 +51,46 @@ test("a Service gets neither a Node's address, nor the first of a network of --n
 })
 
 const UNUSABLE: readonly (readonly [string, readonly string[], RegExp])[] = [
-  ['no argument', [], /^metallb simulate: expected PATH\.\.\., got none\n/],
-  ['an unknown option', ['steps.yaml', '--foo'], /^metallb simulate: there is no flag --foo\n/],
-  ['a file that is not there', ['nowhere.yaml'], /^metallb simulate: cannot read nowhere\.yaml: it does not exist\n$/],
+  ['a missing path', [], /^metallb simulate: expected PATH\.\.\., got none\n/],
+  ['an unknown flag', ['steps.yaml', '--foo'], /^metallb simulate: there is no flag --foo\n/],
   [
-    'a deletion of nothing',
+    'a file that does not exist',
+    ['nowhere.yaml'],
+    /^metallb simulate: cannot read nowhere\.yaml: it does not exist\n$/,
+  ],
+  [
+    '--delete of an unknown object',
     ['steps.yaml', '--then', '--delete', 'Service/default/fist'],
     /did you mean Service\/default\/first\?/,
   ],
   [
-    'a node that is not there',
+    'an unknown node in --speakers',
     ['announcing.yaml', '--speakers', 'n9'],
     /^metallb simulate: --speakers n9: there is no such Node/,
   ],
   [
-    'interfaces of a node that is not there',
+    'an unknown node in --interfaces',
     ['steps.yaml', '--interfaces', 'n9=eth0'],
     /--interfaces n9: there is no such Node/,
   ],
 ]
 
 for (const [name, args, expected] of UNUSABLE) {
-  test(`status 2, a sentence on stderr and nothing on stdout: ${name}`, () => {
+  test(`metallb simulate exits with 2 and writes only to stderr for ${name}`, () => {
     const { status, stdout, stderr } = simulate(args)
     assert.deepEqual([status, stdout], [2, ''])
     assert.match(stderr, expected)
   })
 }
 
-test('--help names every option', () => {
+test('metallb simulate --help lists every flag', () => {
   const { status, stdout } = simulate(['--help'])
   assert.equal(status, 0)
   for (const option of ['--then', '--delete', '--output', '--speakers', '--interfaces', '--namespace', '--lb-class'])
     assert.ok(stdout.includes(option), option)
 })
 
-test('files of several clusters are not simulated as one', async () => {
+test('metallb simulate rejects a directory with the manifests of several clusters', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-clusters-'))
   try {
     for (const cluster of ['home', 'lab']) {

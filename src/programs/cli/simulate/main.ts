@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb simulate`: shows what manifests would do, by running the code of the daemons on files alone. */
+/**
+ * Implements `metallb simulate`, which shows the effect of manifests by running the controller and speaker logic
+ * without a cluster.
+ */
 import { once } from 'node:events'
 import { writeText } from '../../../lib/output.ts'
 import { gather } from '../../../manifests/objects.ts'
@@ -14,7 +17,7 @@ import { jsonOf } from './json.ts'
 import { type Result, type SimulationStep, simulate } from './simulation.ts'
 import { tableOf } from './table.ts'
 
-/** Approximate size of a write: one write per Service would take longer than planning it. */
+/** Approximate size of each write to stdout. One write per Service would take longer than planning the Service. */
 const PIECE_CHARS = 256 * 1024
 
 export async function main(values: Values<typeof SIMULATE_FLAGS>, args: readonly string[]): Promise<void> {
@@ -23,7 +26,10 @@ export async function main(values: Values<typeof SIMULATE_FLAGS>, args: readonly
   process.exitCode = status
 }
 
-/** Returns the output, which is generated in pieces, and the exit status. Throws Fault for status 2. */
+/**
+ * Runs the simulation and returns its lazily generated output chunks and the exit code. Throws an OperationalError for
+ * invalid arguments or unreadable files (exit code 2).
+ */
 export async function answer(
   values: Values<typeof SIMULATE_FLAGS>,
   args: readonly string[],

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs all steps in order, and returns the state after the last step and the one before it. */
+/** Runs the steps of a simulation in order and returns the state after the last step and after the one before it. */
 
 import type { PoolCounters } from '../../../ipam/ledger.ts'
 import type { RefusalCode } from '../../../ipam/refusal.ts'
@@ -41,22 +41,28 @@ export type Settings = Pick<
   'namespace' | 'classes' | 'speakers' | 'interfaces' | 'networks' | 'ignoreExcludeLabel' | 'prefersReady'
 >
 
-/** Services of type LoadBalancer, by namespace and name, and what becomes of each. */
+/**
+ * The state after one simulation step: the LoadBalancer Services, ordered by namespace and name, with their addresses
+ * and announcements.
+ */
 export type Scene = Readonly<{ services: ReadonlyMap<string, Assigned>; announcements: Announcements }>
 
 export type Result = Readonly<{
   problems: readonly Problem[]
   configured: boolean
   held: readonly Held[]
-  /** After the last step. */
+  /** State after the last step. */
   scene: Scene
-  /** After the previous step; null if there was only one. */
+  /** State after the previous step, or null if there was only one step. */
   before: Scene | null
   pools: readonly PoolCounters[]
   ignored: ReadonlyMap<string, number>
 }>
 
-/** Pure. Throws UsageFault if the arguments name an object or node that no step contains. */
+/**
+ * Simulates the controller and speakers over a sequence of steps, without any I/O. Throws a usage error if the
+ * arguments name an object or node that no step contains.
+ */
 export function simulate(steps: readonly SimulationStep[], settings: Settings): Result {
   const networks = [...settings.networks.values()]
     .flat()
@@ -139,10 +145,14 @@ function sceneOf(cluster: Cluster, { model, assignment, settings }: Decided): Sc
   return { services, announcements: new Announcements(cluster, { world, speakers }, sorted) }
 }
 
-/** Refusals because a pool does not exist; the pool may only have been skipped. */
+/**
+ * Allocation error codes for a pool that does not exist, which may instead have been skipped as an unrendered template.
+ */
 const FOR_WANT_OF_POOL: ReadonlySet<string> = new Set<RefusalCode>(['noPools', 'unknownPool', 'addressInNoPool'])
 
-/** Returns a message about the first skipped pool; null if none was skipped. */
+/**
+ * Returns a message about the first IPAddressPool that was skipped as an unrendered template, or null if there is none.
+ */
 function passedOverPool({ documentProblems }: Cluster): string | null {
   const problems = [...documentProblems.values()].flat()
   const found = problems.find(({ code, object }) => code === 'unrendered' && object.kind === 'IPAddressPool')
@@ -160,12 +170,15 @@ function explained(assigned: Assigned, why: string | null): Assigned {
 
 type Named = Readonly<{ namespace: string; name: string }>
 
-/** The order in which Services are shown. */
+/** Compares two objects by namespace and then by name, which is the order in which Services are listed. */
 export function compareNames(a: Named, b: Named): number {
   return compareTexts(a.namespace, b.namespace) || compareTexts(a.name, b.name)
 }
 
-/** Sorted by object, field and place, so that the order of the file arguments does not matter. */
+/**
+ * Returns all problems without duplicates, sorted by object, field and position so that the order of the file arguments
+ * does not matter.
+ */
 function problemsOf(cluster: Cluster, ofModel: readonly Problem[]): readonly Problem[] {
   const all = [
     ...[...cluster.documentProblems.values()].flat(),
@@ -183,7 +196,7 @@ function sortKey({ object, field, code, message, file = '', line = 0 }: Problem)
   return [kind, namespace, name, field, code, file, String(line).padStart(9, '0'), message].join('\0')
 }
 
-/** An unknown name would silently change the result, so it is refused. */
+/** Throws a usage error if a flag names an unknown Node, which would otherwise silently change the result. */
 function requireNodes({ speakers, interfaces, networks }: Settings, nodes: ReadonlySet<string>): void {
   const refuse = (flag: string, names: Iterable<string>): void => {
     for (const name of names) {

@@ -17,7 +17,7 @@ async function table(...args: readonly string[]): Promise<string> {
   return [...pieces].join('')
 }
 
-test('a step over another begins with what it changes', async () => {
+test('simulate -o table starts with the changes made by a --then step', async () => {
   const text = await table(join(CONTRACT, 'steps.yaml'), '--then', '--delete', 'Service/default/first')
   const [changes, services, pools] = text.split('\n\n')
   assert.deepEqual(changes?.split('\n'), [
@@ -31,7 +31,7 @@ test('a step over another begins with what it changes', async () => {
   assert.match(pools ?? '', /^POOLS\n.*\n {2}a {5}1 of 1/)
 })
 
-test('problems, refusals, routes and what nobody announces are said in words', async () => {
+test('simulate -o table shows problems, allocation errors, BGP routes and Layer 2 nodes', async () => {
   const invalid = await table(join(CONTRACT, 'invalid.yaml'))
   assert.match(invalid, /error .*invalid\.yaml:13 BGPPeer tor spec\.bfdProfile: .* \(unknownBfdProfile\)/)
   assert.match(invalid, /HELD BACK\n {2}nothing is announced by BGP, because of an error\n/)
@@ -46,7 +46,7 @@ test('problems, refusals, routes and what nobody announces are said in words', a
   assert.match(announced, /layer 2: n2 on eth0, eth1/)
 })
 
-test('nothing in a file reaches the terminal as an escape sequence', async () => {
+test('simulate -o table never prints escape sequences from a manifest', async () => {
   const file = join(scratch, 'hostile.yaml')
   writeFileSync(file, 'apiVersion: "x\\e[31m/v1"\nkind: "Red\\e[31m"\nmetadata: { name: a }\n')
   const text = await table(file)
@@ -54,7 +54,7 @@ test('nothing in a file reaches the terminal as an escape sequence', async () =>
   assert.ok(!text.includes('\u001b'))
 })
 
-test('without any EndpointSlice nobody knows who would announce, unless no advertisement lets anybody', async () => {
+test('simulate -o table shows the announcing node as unknown without EndpointSlices, unless no advertisement applies', async () => {
   const file = join(scratch, 'repository.yaml')
   const objects = pool('a', '192.0.2.0/28') + service('web')
   const announced = async (...advertisements: readonly string[]): Promise<string | undefined> => {
@@ -69,7 +69,7 @@ test('without any EndpointSlice nobody knows who would announce, unless no adver
   assert.deepEqual(await announced(l2(), endpoints('other', 'node-1')), nobody)
 })
 
-test('a GlobalService gives its Service an address, and takes it away when it is deleted', async () => {
+test('simulate -o table shows the address that a GlobalService assigns, and Layer 2 announcement after its deletion', async () => {
   const file = join(scratch, 'global.yaml')
   const objects = pool('a', '192.0.2.0/28') + service('web') + endpoints('web', 'node-1') + l2() + bgp() + peer()
   writeFileSync(file, objects + globalService('web', 'address: 192.0.2.9'))
@@ -85,7 +85,7 @@ test('a GlobalService gives its Service an address, and takes it away when it is
   assert.doesNotMatch(invalid, /HELD BACK/)
 })
 
-test('a pool whose values are filled in later was passed over, and is not missing', async () => {
+test('simulate -o table reports a pool with template placeholders as skipped rather than missing', async () => {
   const file = join(scratch, 'placeholder.yaml')
   const asking = service('asking', '', ', annotations: { metallb.io/address-pool: a }')
   writeFileSync(file, pool('a', '"${RANGE}"') + l2('ipAddressPools: [a]') + service('web') + asking)

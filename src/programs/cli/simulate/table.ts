@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The same result as a table for people: first the changes, then problems, Services and pools. */
+/** Renders the result of `simulate` as human-readable tables: changes first, then problems, Services and pools. */
 import { CLASH_CODES } from '../../../ipam/clashes.ts'
 import type { Problem } from '../../../lib/problem.ts'
 import { FLEET_ADDRESS } from '../../../model/fleet.ts'
@@ -10,10 +10,10 @@ import type { Assigned } from './assignment.ts'
 import { type Change, changesOf } from './changes.ts'
 import type { Result } from './simulation.ts'
 
-/** Maximum number of nodes in a cell; the JSON output names all. */
+/** Maximum number of nodes listed in a table cell. The JSON output lists all of them. */
 const NAMED = 3
 
-/** Yields one section at a time. */
+/** Yields the simulation result as human-readable tables, one section at a time. */
 export function* tableOf(result: Result): Generator<string> {
   const { problems, held, scene, before, pools, ignored } = result
   if (before)
@@ -35,7 +35,10 @@ export function* tableOf(result: Result): Generator<string> {
   if (others.length > 0) yield `Not looked at: ${printable(others.toSorted().join(', '))}.\n`
 }
 
-/** Counters that reach the largest int64 stand for IPv6 pools that are larger than that. */
+/**
+ * Formats a pool's usage as `N of M`. A capacity of the maximum int64 stands for an IPv6 pool that is at least that
+ * large.
+ */
 function fill(assigned: bigint, available: bigint): string {
   const capacity = assigned + available
   return `${assigned} of ${capacity === 2n ** 63n - 1n ? 'more than can be used' : capacity}`
@@ -73,7 +76,10 @@ function serviceRows(assigned: Assigned, announcements: Announcements): Row[] {
   return [[service.key, address, pool ?? '', first], ...rest.map((text) => ['', '', '', text])]
 }
 
-/** Says that the address is the one of a GlobalService. Which clusters serve is only known while they run. */
+/**
+ * Returns a note if the Service's address belongs to a GlobalService. Which clusters serve it is known only at run
+ * time.
+ */
 function sharedText({ service, ips }: Assigned): readonly string[] {
   const address = service.annotations[FLEET_ADDRESS]
   if (address === undefined || !ips.includes(address)) return []

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `metallb status`: the whole cluster on one screen, as the controller on this machine knows it. */
+/** Implements `metallb status`, which shows an overview of the cluster as reported by the local controller. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { StatusDocument } from '../../../advice/status-document.ts'
 import { askController } from '../ask-daemon.ts'
@@ -9,7 +9,7 @@ import { screenOf } from './screen.ts'
 
 const WATCH_MS = 2000
 
-/** With `watch` it runs until it is interrupted. */
+/** Runs `metallb status`. With `watch`, refreshes the output until the process is interrupted. */
 export async function main(flags: ScreenFlags & { watch: boolean }): Promise<void> {
   const { output, watch, 'run-dir': runDir } = flags
   for (;;) {

@@ -66,7 +66,7 @@ const DB: ServiceRow = {
 
 const SCREENS: [string, Partial<StatusDocument>, string][] = [
   [
-    'all is well: a line for each subject',
+    'renderClusterStatus prints one summary line per section for a healthy cluster',
     {},
     `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
 
@@ -78,7 +78,7 @@ POOLS
 `,
   ],
   [
-    'what needs attention comes first',
+    'renderClusterStatus lists sections with problems first',
     {
       services: [DB, WEB],
       heldBack: [{ part: 'pools', nodes: null, message: 'the pools stay as they were', errors: [] }],
@@ -122,7 +122,7 @@ POOLS
 `,
   ],
   [
-    'Services of several clusters',
+    'renderClusterStatus shows which clusters serve each GlobalService',
     {
       services: [{ ...WEB, state: 'elsewhere' }],
       globalServices: [
@@ -143,7 +143,7 @@ POOLS
 `,
   ],
   [
-    'a tenant has written more events than can be read',
+    'renderClusterStatus lists the checks that could not run',
     { unchecked: ['the events of the cluster could not be read'], sessions: [] },
     `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
 
@@ -156,7 +156,7 @@ NOT CHECKED
 `,
   ],
   [
-    'before anything is configured',
+    'renderClusterStatus shows setup hints for an unconfigured cluster',
     { leader: null, nodes: [], pools: [], services: [], sessions: null, conflicts: null },
     `metallb-ts 1.0.0, 2026-12-21 12:00:00 UTC
 
@@ -171,13 +171,13 @@ for (const [name, changes, expected] of SCREENS) {
   test(name, () => assert.equal(screenOf({ ...FINE, ...changes }, plain).text, expected))
 }
 
-test('a name from the cluster cannot control the terminal', () => {
+test('renderClusterStatus escapes terminal control characters in object names', () => {
   const row = { ...DB, service: 'a/\u001B[2Jb' }
   const { text } = screenOf({ ...FINE, services: [row], findings: [serviceFinding(row)] }, plain)
   assert.match(text, /a\/\uFFFD\[2Jb pending/)
 })
 
-test('a pool with more addresses than anybody counts says only how many are in use', () => {
+test('renderClusterStatus omits the total for an IPv6 pool that is too large to count', () => {
   const pool = {
     name: 'lan',
     addresses: [],
@@ -197,7 +197,7 @@ const FILLS: [number, number | null, string][] = [
   [5, null, '[#...................]'],
 ]
 for (const [used, total, bar] of FILLS) {
-  test(`the bar of ${used} of ${total ?? 'any number'}`, () => {
+  test(`renderClusterStatus draws the usage bar for ${used} of ${total ?? 'unlimited'} addresses`, () => {
     const pool = {
       name: 'lan',
       addresses: [],

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The document `status` for people. */
+/** Renders the controller's `status` response as a human-readable cluster overview. */
 
 import { concerned, type Finding } from '../../../advice/finding.ts'
 import { canAnnounce, intentionsOf } from '../../../advice/row-findings.ts'
@@ -21,13 +21,16 @@ import { count, type ScreenSection, screenWith } from '../sections.ts'
 
 const FOLLOWS = '\nThe controller that answers does not lead and does not know who announces what.'
 const BAR_WIDTH = 20
-/** How many Services of several clusters, and how many reserved or kept addresses, have a line of their own. */
+/** Maximum number of GlobalServices, and of reserved or retained addresses, that are listed individually. */
 const MOST_SHARED = 8
 
-/** The items of a section are the findings of the group with its title. */
+/** A section without its items, which are filled in from the findings whose group matches the title. */
 type Part = Omit<ScreenSection, 'items'>
 
-/** Returns the screen, and status 1 if there is a finding. Text from the cluster cannot control the terminal. */
+/**
+ * Renders the output of `metallb status`, with exit code 1 if there is any finding. Control characters in text from the
+ * cluster are escaped.
+ */
 export function screenOf(document: StatusDocument, layout: Layout): Printout {
   const groups = Map.groupBy(document.findings, ({ group = 'cluster' }) => group.toUpperCase())
   const known = [
@@ -63,7 +66,10 @@ function headline({ version, leader, at }: StatusDocument): string {
   return `metallb-ts ${version}${who}, ${at.slice(0, 19).replace('T', ' ')} UTC`
 }
 
-/** A finding about one Service also says how that Service is, and since when. */
+/**
+ * Converts a finding to a problem item. If it concerns a single Service, the headline also shows that Service's state
+ * and its duration.
+ */
 function itemWithState(finding: Finding, { services: rows, at }: StatusDocument): Item {
   const [only] = finding.concerns?.length === 1 ? concerned(finding, 'Service') : []
   const row = only === undefined ? undefined : rows.find(({ service }) => service === only)
@@ -77,7 +83,7 @@ function configuration({ heldBack, findings }: StatusDocument): Part | null {
   if (heldBack.length > 0)
     return { title, summary: 'held back by errors', rest: heldBack.map(({ message }) => message) }
   const own = findings.filter(({ group }) => group === 'configuration')
-  // An error holds nothing back if its object selects no node.
+  // An error does not block the configuration if its object selects no node.
   const errors = own.filter(({ severity }) => severity === 'error').length
   const found = errors > 0 ? count(errors, 'error') : count(own.length, 'warning')
   return own.length === 0 ? null : { title, summary: `in use, with ${found}` }
@@ -91,7 +97,7 @@ function services({ services: rows }: StatusDocument): Part {
   return { title: 'SERVICES', summary: counts.join(', ') || 'none of type LoadBalancer', rest: remarksIn(rows) }
 }
 
-/** Who gets the traffic of Services that several clusters share. */
+/** Summarizes which clusters receive the traffic of each GlobalService. */
 function globalServices({ globalServices: rows }: StatusDocument): Part | null {
   if (!rows || rows.length === 0) return null
   const told = rows.slice(0, MOST_SHARED).map(({ service, address, traffic, message }) => {
@@ -153,7 +159,7 @@ function poolLines({ name, ipv4, ipv6 }: PoolRow, width: number): readonly strin
   return lines.map((line, at) => `${(at === 0 ? name : '').padEnd(width)}  ${line}`)
 }
 
-/** A pool that is in use at all has at least one mark, and only a full one has all. */
+/** Renders a pool's usage bar. Any pool in use shows at least one mark, and only a full pool shows all of them. */
 function barOf({ used, total }: PoolFill): string {
   const exact = total === null ? 0 : (used / total) * BAR_WIDTH
   const marks = used === 0 ? 0 : used === total ? BAR_WIDTH : Math.min(BAR_WIDTH - 1, Math.max(1, Math.round(exact)))

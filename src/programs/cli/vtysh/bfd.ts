@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `show bfd peers`: the BFD sessions with BGP peers. */
+/** Implements the vtysh command `show bfd peers`, which lists the BFD sessions with BGP peers. */
 import { fieldAt, listAt, textAt } from '../../../lib/unchecked.ts'
 import { columns } from '../../daemon/text-table.ts'
 import { countAt, wordAt, wordsAt } from '../peers/document.ts'
 import { elapsedSince } from '../peers/elapsed.ts'
 
-/** Output for people. */
+/** Renders `show bfd peers` as a human-readable table. */
 export function bfdText(document: unknown, nowMs: number): string {
   const sessions = listAt(document, 'bfd')
   if (sessions.length === 0)
@@ -25,7 +25,10 @@ export function bfdText(document: unknown, nowMs: number): string {
   return `${table}\n${sessions.length} sessions\n`
 }
 
-/** Output for scripts, with FRR's names. The intervals are the configured ones of each end. */
+/**
+ * Builds the output of `show bfd peers json` with FRR's field names. The intervals are those configured at each end, in
+ * milliseconds.
+ */
 export function bfdJson(document: unknown, nowMs: number): unknown {
   return listAt(document, 'bfd').map((session) => {
     const seconds = Math.floor((nowMs - Date.parse(textAt(session, 'since'))) / 1000)
@@ -40,7 +43,7 @@ export function bfdJson(document: unknown, nowMs: number): unknown {
       'remote-diagnostic': diagnostic(textAt(session, 'remoteDiag')),
       'receive-interval': countAt(session, 'timers', 'receiveMs'),
       'transmit-interval': countAt(session, 'timers', 'transmitMs'),
-      // Multihop sessions have no echo (RFC 5883 §3).
+      // Multihop sessions do not use the Echo function (RFC 5883 §3).
       'echo-receive-interval': textAt(session, 'link') === '' ? 0 : countAt(session, 'timers', 'echoMs'),
       'echo-transmit-interval': countAt(session, 'echo', 'intervalMs'),
       'detect-multiplier': countAt(session, 'timers', 'detectMult'),
@@ -52,7 +55,7 @@ export function bfdJson(document: unknown, nowMs: number): unknown {
   })
 }
 
-/** Counters of a session: the name in FRR's JSON, the head of the column, and the place in the document. */
+/** BFD session counters: the key in FRR's JSON, the column header, and the path in the `peers` response. */
 const COUNTERS = [
   ['control-packet-input', 'ControlRcvd', ['counters', 'controlIn']],
   ['control-packet-output', 'ControlSent', ['counters', 'controlOut']],
@@ -62,7 +65,7 @@ const COUNTERS = [
   ['session-down', 'Down', ['downEvents']],
 ] as const
 
-/** `show bfd peers counters`, for scripts. */
+/** Builds the output of `show bfd peers counters json` with FRR's field names. */
 export function countersJson(document: unknown): unknown {
   return listAt(document, 'bfd').map((session) => {
     const counts = COUNTERS.map(([name, , path]) => [name, countAt(session, ...path)])
@@ -70,7 +73,7 @@ export function countersJson(document: unknown): unknown {
   })
 }
 
-/** The same, for people. */
+/** Renders `show bfd peers counters` as a human-readable table. */
 export function countersText(document: unknown): string {
   const counts = COUNTERS.map(([, head, path]) => [head, (session: unknown) => wordAt(session, ...path)] as const)
   return columns(listAt(document, 'bfd'), {
@@ -79,7 +82,7 @@ export function countersText(document: unknown): string {
   })
 }
 
-/** JSON leaves out undefined fields. */
+/** Returns the FRR JSON fields that identify a BFD session. Undefined fields are omitted during serialization. */
 function placeFields(session: unknown): object {
   return {
     multihop: textAt(session, 'link') === '',
@@ -95,7 +98,7 @@ function statusOf(session: unknown): string {
   return state === 'AdminDown' ? 'shutdown' : state.toLowerCase()
 }
 
-/** Texts for diagnostic codes (RFC 5880 §4.1) whose name has other words. */
+/** Display texts for the BFD diagnostic codes (RFC 5880 §4.1) whose text cannot be derived from the code's name. */
 const DIAGNOSTICS: ReadonlyMap<string, string> = new Map([
   ['none', 'ok'],
   ['timeExpired', 'detection time expired'],

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `vtysh -c "show bgp summary"`: answers the questions that people and scripts ask a router's shell, from the looking
- * glass of the daemon in the same container. It is not a shell: it has a few `show` commands, and `debug`.
+ * Emulates FRR's `vtysh -c "show bgp summary"` for users and scripts, using the looking glass of the daemon in the same
+ * container. It is not an interactive shell and supports only a few `show` commands and `debug`.
  */
 import { Fault } from '../../../lib/fault.ts'
 import { writeText } from '../../../lib/output.ts'
@@ -18,7 +18,7 @@ import { KNOWN_WORDS, parseWords, type VtyshCommand } from './words.ts'
 
 export type VtyshOptions = Readonly<{ command: readonly string[]; runDir: string }>
 
-/** Runs the commands in order. The first one that cannot be answered prints a message on stderr and causes status 1. */
+/** Runs the vtysh commands in order. The first one that fails prints an error to stderr and sets exit code 1. */
 export async function main({ command, runDir }: VtyshOptions): Promise<void> {
   try {
     if (command.length === 0) throw refused(`this is no interactive shell: use -c with ${known()}`)
@@ -37,13 +37,16 @@ async function answerTo(text: string, runDirectory: string): Promise<string> {
     const order = debugBgpRequest(request.neighbour, request.on)
     return `${await orderLocal({ program: 'speaker', runDirectory }, order)}\n`
   }
-  // Output for scripts contains the number of routes of each family.
+  // The JSON output includes the number of routes per address family.
   const isAboutRoutes = request.what === 'routes' || request.what === 'advertised' || request.json
   const only = isAboutRoutes && !request.what.startsWith('bfd') ? [] : ['node', 'planned', 'peers', 'bfd']
   return answer(request, await documentHere(runDirectory, only), Date.now())
 }
 
-/** Returns the answer from the document `peers`. Throws Fault `refused` if there is none. */
+/**
+ * Renders the output of a vtysh `show` command from a daemon's `peers` response. Throws an OperationalError with code
+ * `refused` if the neighbor is unknown or the command needs a speaker.
+ */
 export function answer(request: Exclude<VtyshCommand, { what: 'debug' }>, document: unknown, nowMs: number): string {
   if (isPlan(document) && request.what !== 'routes') {
     throw refused('a controller has no sessions: ask vtysh in the container of a speaker; here there is show ip bgp')
@@ -70,7 +73,9 @@ export function answer(request: Exclude<VtyshCommand, { what: 'debug' }>, docume
   }
 }
 
-/** Returns the peers with this address, interface or name; null: all peers. */
+/**
+ * Returns the peers whose address, interface or name is `neighbor`, or all peers if it is null. Throws if none matches.
+ */
 function found(document: unknown, neighbour: string | null): readonly unknown[] {
   const peers = listAt(document, 'peers')
   if (neighbour === null) return peers
@@ -83,7 +88,10 @@ function found(document: unknown, neighbour: string | null): readonly unknown[] 
   throw refused(`there is no BGP neighbor ${JSON.stringify(neighbour)} on this node; ${there}`)
 }
 
-/** A container runs one daemon. On a machine with both, the speaker is asked, because it has the sessions. */
+/**
+ * Queries the BGP peers of the daemon in this container. On a host that runs both daemons, the speaker is preferred
+ * because it has the sessions.
+ */
 async function documentHere(runDirectory: string, only: readonly string[]): Promise<unknown> {
   try {
     return await askPeers({ program: 'speaker', runDirectory }, only)
@@ -95,7 +103,7 @@ async function documentHere(runDirectory: string, only: readonly string[]): Prom
   }
 }
 
-/** Whether no daemon answers. */
+/** Returns true if the error means that no daemon is listening on the admin socket. */
 function isAbsence(thrown: unknown): boolean {
   return thrown instanceof Fault && thrown.kind.code === 'noDaemon'
 }

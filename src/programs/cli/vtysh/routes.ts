@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `show ip bgp`: the routes that peers were sent, or, from a controller, the planned routes of all nodes. */
+/**
+ * Implements the vtysh command `show ip bgp`, which lists the routes advertised to peers or, on a controller, the
+ * planned routes of all nodes.
+ */
 import { fieldAt, listAt, textAt } from '../../../lib/unchecked.ts'
 import { columns } from '../../daemon/text-table.ts'
 import { countAt, neighbourOf, wordAt, wordsAt } from '../peers/document.ts'
@@ -23,7 +26,10 @@ const COLUMNS = {
     [wordsAt(route, 'communities'), wordsAt(route, 'largeCommunities')].filter((text) => text !== '').join(', '),
 }
 
-/** Output for people. A route that several peers were sent alike is one line. */
+/**
+ * Renders `show ip bgp` as a human-readable table. A route that was sent to several peers with identical attributes is
+ * shown once.
+ */
 export function routesText(document: unknown, family: FamilyName | null): string {
   const planned = isPlan(document)
   const groups = Map.groupBy(routesOf(document, family), (route) =>
@@ -43,7 +49,10 @@ export function routesText(document: unknown, family: FamilyName | null): string
   return `${planned ? PLANNED : NOTHING_USED}\n\n${peers.size === 0 ? '' : `${table}\n`}${count(peers.size, 'route')}\n`
 }
 
-/** Output for scripts, with FRR's names: routes by prefix, one per peer. Planned ones say so, and name their node. */
+/**
+ * Builds the output of `show ip bgp json` with FRR's field names: routes by prefix, with one entry per peer. Planned
+ * routes are marked as such and include their node.
+ */
 export function routesJson(document: unknown, family: FamilyName | null): unknown {
   const routes = Map.groupBy(routesOf(document, family), (route) => textAt(route, 'prefix'))
   return {
@@ -60,10 +69,10 @@ function ownFields(document: unknown, idName: 'routerId' | 'bgpLocalRouterId'): 
   return { ...own, defaultLocPrf: 100 }
 }
 
-/** The peers, and the address family; null: both. */
+/** Selects advertised routes by BGP peer and address family. A null `family` selects both IPv4 and IPv6. */
 export type Told = Readonly<{ peers: readonly unknown[]; family: FamilyName | null }>
 
-/** The routes that these peers were sent. */
+/** Builds the output of `show bgp neighbors NEIGHBOR advertised-routes json` with FRR's field names. */
 export function advertisedJson(document: unknown, told: Told): unknown {
   const routes = advertised(document, told)
   return {
@@ -73,7 +82,7 @@ export function advertisedJson(document: unknown, told: Told): unknown {
   }
 }
 
-/** The same, for people. */
+/** Renders `show bgp neighbors NEIGHBOR advertised-routes` as a human-readable table. */
 export function advertisedText(document: unknown, told: Told): string {
   const routes = advertised(document, told)
   const to = told.peers.map(neighbourOf).join(', ')
@@ -111,7 +120,7 @@ function advertisedRoute(route: unknown): unknown {
   return { ...commonFields(route), [name]: global ?? nextHops[0], bgpOriginCode: 'i' }
 }
 
-/** JSON leaves out undefined fields. */
+/** Returns the FRR JSON fields common to all route formats. Undefined fields are omitted during serialization. */
 function commonFields(route: unknown): Readonly<{ addrPrefix: string }> {
   const network = textAt(route, 'prefix')
   const [addrPrefix = '', length = ''] = network.split('/')
@@ -136,14 +145,14 @@ function routesOf(document: unknown, family: FamilyName | null): readonly unknow
   return listAt(document, 'routes').filter((route) => family === null || familyOf(textAt(route, 'prefix')) === family)
 }
 
-/** Groups the routes by family and peer, such as `ipv4 tor-a`. */
+/** Groups the routes of a `peers` response by address family and peer name, with keys such as `ipv4 tor-a`. */
 export function routesByPeer(document: unknown): ReadonlyMap<string, readonly unknown[]> {
   return Map.groupBy(listAt(document, 'routes'), (route) => {
     return `${familyOf(textAt(route, 'prefix'))} ${textAt(route, 'peer')}`
   })
 }
 
-/** Whether the document is from a controller, which has no sessions. */
+/** Returns true if the `peers` response comes from a controller, which has planned routes but no BGP sessions. */
 export function isPlan(document: unknown): boolean {
   return fieldAt(document, 'planned') === true
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `show bgp summary` and `show bgp neighbors`: the sessions, for people and, with FRR's names, for scripts. */
+/**
+ * Implements the vtysh commands `show bgp summary` and `show bgp neighbors`, as human-readable text and as JSON with
+ * FRR's field names.
+ */
 import { fieldAt, fieldsOf, listAt, textAt } from '../../../lib/unchecked.ts'
 import { columns } from '../../daemon/text-table.ts'
 import { asOf, countAt, isEstablished, neighbourOf, wordAt } from '../peers/document.ts'
@@ -9,7 +12,10 @@ import { FAMILIES, type FamilyName, routesByPeer } from './routes.ts'
 
 const VERSION = 4
 
-/** One line for each neighbour. Routes from peers are not used, so an established peer has 0 received prefixes. */
+/**
+ * Renders `show bgp summary` with one line per neighbor. Received routes are ignored, so an established peer always
+ * shows 0 received prefixes.
+ */
 export function summaryText(document: unknown, family: FamilyName | null, nowMs: number): string {
   const peers = peersOf(document, family)
   const [first] = peers
@@ -30,7 +36,10 @@ export function summaryText(document: unknown, family: FamilyName | null, nowMs:
   return `node ${textAt(document, 'node')}, ${us}\n\n${table}\n${peers.length} neighbors, ${up} established\n`
 }
 
-/** By family, or, if `unicast` was given, that of one family alone. */
+/**
+ * Builds the output of `show bgp summary json`, keyed by address family. If the command included `unicast`, returns
+ * that family's summary directly, as FRR does.
+ */
 export function summaryJson(
   document: unknown,
   { family, unicast }: Readonly<{ family: FamilyName | null; unicast: boolean }>,
@@ -74,7 +83,9 @@ function familyJson(document: unknown, family: FamilyName, nowMs: number): unkno
   }
 }
 
-/** Details of these sessions. `document` contains the routes that peers were sent. */
+/**
+ * Builds the output of `show bgp neighbors json` for the given peers. `response` must include the routes sent to them.
+ */
 export function neighboursJson(document: unknown, peers: readonly unknown[], nowMs: number): unknown {
   const sent = routesByPeer(document)
   const entries = peers.map((peer) => {
@@ -87,7 +98,7 @@ export function neighboursJson(document: unknown, peers: readonly unknown[], now
   return Object.fromEntries(entries)
 }
 
-/** JSON leaves out undefined fields. */
+/** Builds FRR's JSON for one neighbor. Undefined fields are omitted during serialization. */
 function neighbourJson(peer: unknown, nowMs: number): object {
   const internal = fieldAt(peer, 'peerAsn') === fieldAt(peer, 'localAsn') || fieldAt(peer, 'expectedAsn') === 'internal'
   const sinceMs = isEstablished(peer) ? Date.parse(textAt(peer, 'since')) : undefined
@@ -115,7 +126,7 @@ function neighbourJson(peer: unknown, nowMs: number): object {
   }
 }
 
-/** FRR's names of the types of messages, and ours. */
+/** BGP message types, as pairs of FRR's name and the name in the `peers` response. */
 const MESSAGES = [
   ['opens', 'open'],
   ['notifications', 'notification'],
@@ -134,7 +145,7 @@ function messageStats(peer: unknown): object {
 
 function commonJson(peer: unknown): object {
   return {
-    // 0 if the AS of the peer is not known yet.
+    // This is 0 if the peer's AS number is not known yet.
     remoteAs: countAt(peer, 'peerAsn') || countAt(peer, 'expectedAsn'),
     localAs: countAt(peer, 'localAsn'),
     connectionsEstablished: countAt(peer, 'counters', 'ups'),
@@ -142,7 +153,10 @@ function commonJson(peer: unknown): object {
   }
 }
 
-/** Returns the peers whose session carries the family. If a session is down, the peer's address decides. */
+/**
+ * Returns the peers whose session negotiated the address family. For a session that is down, the family of the peer's
+ * address is used instead.
+ */
 function peersOf(document: unknown, family: FamilyName | null): readonly unknown[] {
   const peers = listAt(document, 'peers')
   if (family === null) return peers
@@ -163,7 +177,7 @@ function upOrDown(peer: unknown, nowMs: number): string {
   return wasUp ? elapsedSince(textAt(peer, 'since'), nowMs) : 'never'
 }
 
-/** Number of messages of all types. */
+/** Returns the total number of BGP messages of all types sent to or received from the peer. */
 function messages(peer: unknown, direction: 'sent' | 'received'): number {
   const counts = fieldsOf(fieldAt(peer, 'counters', direction))
   return Object.keys(counts).reduce((sum, type) => sum + countAt(counts, type), 0)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The commands, their output, and the program as a process in the containers of both daemons. */
+/** Tests vtysh command parsing and output, and `metallb vtysh` as a subprocess against a daemon's admin socket. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -56,12 +56,12 @@ const WORDS: readonly (readonly [string, VtyshCommand | null])[] = [
   ['configure terminal', null],
 ]
 for (const [text, expected] of WORDS) {
-  test(`${JSON.stringify(text)} is ${expected === null ? 'not there' : expected.what}`, () => {
+  test(`parseVtyshCommand parses ${JSON.stringify(text)} as ${expected === null ? 'unsupported' : expected.what}`, () => {
     assert.deepEqual(parseWords(text), expected)
   })
 }
 
-/** Returns the output. */
+/** Returns the output of a vtysh `show` command for the given `peers` response. */
 function printed(text: string, document: unknown = DOCUMENT): string {
   const request = parseWords(text)
   assert.ok(request !== null && request.what !== 'debug')
@@ -72,7 +72,7 @@ function json(text: string, document: unknown = DOCUMENT): unknown {
   return JSON.parse(printed(`${text} json`, document))
 }
 
-test('show bgp summary', () => {
+test('vtysh "show bgp summary" prints one line per neighbor', () => {
   assert.equal(
     printed('show bgp summary'),
     `node iris1, router identifier 10.0.0.11, local AS 4200000000
@@ -87,12 +87,12 @@ eth1      4  external  0        0        never     noNeighbour   0       uplink
   )
 })
 
-test('without peers', () => {
+test('vtysh "show bgp summary" reports that there are no neighbors', () => {
   assert.equal(printed('show bgp summary', { peers: [] }), 'no BGP neighbors: no BGPPeer selects this node\n')
   assert.deepEqual(json('show bgp summary', { peers: [] }), {})
 })
 
-test('show bgp summary json: by family, by the names that scripts read', () => {
+test('vtysh "show bgp summary json" groups peers by address family and uses FRR\'s field names', () => {
   const told = json('show bgp summary')
   assert.deepEqual(fieldAt(told, 'ipv4Unicast', 'peers', '10.0.0.1'), {
     remoteAs: 64_501,
@@ -121,7 +121,7 @@ test('show bgp summary json: by family, by the names that scripts read', () => {
   assert.deepEqual([fieldAt(told, 'ipv4Unicast', 'failedPeers'), fieldAt(told, 'ipv4Unicast', 'totalPeers')], [1, 2])
 })
 
-test('show ip bgp', () => {
+test('vtysh "show ip bgp" lists the advertised routes', () => {
   assert.equal(
     printed('show ip bgp'),
     `Routes as peers were told them; of what they tell, nothing is used.
@@ -135,10 +135,10 @@ Network         Next Hop   Metric  LocPrf  Path                     Communities 
   )
 })
 
-/** tor-b is sent the same routes as tor-a. */
+/** Returns tor-a's routes for tor-b as well. */
 const alike = (name: string) => (name === 'uplink' ? [] : READINGS.sent('tor-a'))
 
-test('what several peers are told alike is one line', () => {
+test('vtysh "show ip bgp" prints one line for a route advertised identically to several peers', () => {
   const document: unknown = JSON.parse([...jsonPieces(peersDocument({ ...READINGS, sent: alike }))].join(''))
   assert.match(
     printed('show ip bgp', document),
@@ -146,7 +146,7 @@ test('what several peers are told alike is one line', () => {
   )
 })
 
-test('show ip bgp json', () => {
+test('vtysh "show ip bgp json" lists routes by prefix with FRR\'s field names', () => {
   const told = json('show ip bgp')
   assert.equal(fieldAt(told, 'routerId'), '10.0.0.11')
   assert.deepEqual(fieldAt(told, 'routes', '192.0.2.1/32'), [
@@ -167,14 +167,14 @@ test('show ip bgp json', () => {
   assert.deepEqual(fieldAt(json('show bgp ipv6'), 'routes'), {})
 })
 
-test('show bgp neighbors', () => {
+test('vtysh "show bgp neighbors" prints the details of all neighbors or of the named one', () => {
   const text = printed('show bgp neighbors')
   assert.deepEqual(text.match(/^BGP PEER .*$/gm), ['BGP PEER tor-a', 'BGP PEER tor-b', 'BGP PEER uplink'])
   assert.match(text, /^ {2}state +Established for 01:02:03$/m)
   assert.doesNotMatch(printed('show bgp neighbors fd00::2'), /tor-a/)
 })
 
-test('show bgp neighbors json', () => {
+test('vtysh "show bgp neighbors json" reports session state and counters with FRR\'s field names', () => {
   const up = fieldAt(json('show bgp neighbors'), '10.0.0.1')
   const fields = ['bgpState', 'remoteAs', 'nbrExternalLink', 'bgpTimerUpString', 'bgpTimerHoldTimeMsecs', 'portForeign']
   assert.deepEqual(
@@ -193,19 +193,19 @@ test('show bgp neighbors json', () => {
   )
 })
 
-test('show bgp neighbors NEIGHBOR advertised-routes', () => {
+test('vtysh "show bgp neighbors NEIGHBOR advertised-routes" lists the routes sent to that neighbor', () => {
   assert.match(printed('show bgp neighbors tor-a advertised-routes'), /^Routes told to 10\.0\.0\.1$/m)
   const told = json('show bgp neighbors 10.0.0.1 advertised-routes')
   assert.equal(fieldAt(told, 'totalPrefixCounter'), 2)
   assert.equal(fieldAt(json('show bgp neighbors eth1 advertised-routes'), 'totalPrefixCounter'), 0)
 })
 
-test('a neighbour that there is not', () => {
+test('vtysh rejects an unknown neighbor and lists the available ones', () => {
   const message = /there is no BGP neighbor "10\.0\.0\.9" on this node; there are 10\.0\.0\.1, fd00::2, eth1/
   assert.throws(() => printed('show bgp neighbors 10.0.0.9'), message)
 })
 
-test('show bfd peers', () => {
+test('vtysh "show bfd peers" prints BFD sessions and counters as text and JSON', () => {
   assert.equal(
     printed('show bfd peers'),
     `Peer      Local      Interface  Status  Up/Down   Transmit  Detection  Diagnostic  Remote  For
@@ -266,7 +266,7 @@ const PLAN = {
   ],
 }
 
-test('a controller prints the routes planned for each node, and says so', () => {
+test("vtysh on a controller prints each node's planned routes and labels them as planned", () => {
   const text = printed('show ip bgp', PLAN)
   assert.match(text, /^These routes come from the plan of the controller: /)
   assert.match(
@@ -289,7 +289,7 @@ type Daemon = Readonly<{
 }>
 const SPEAKER: Daemon = { program: 'speaker', peers: () => peersDocument(READINGS) }
 
-/** Runs `metallb vtysh` with one daemon in a directory of its own. */
+/** Runs `metallb vtysh` against one fake daemon whose admin socket is in a temporary directory. */
 async function vtysh(args: readonly string[], { program, peers, orders = [] }: Daemon = SPEAKER) {
   const scratch = mkdtempSync(join(tmpdir(), 'metallb-vtysh-'))
   after(() => rmSync(scratch, { recursive: true }))
@@ -310,13 +310,13 @@ async function vtysh(args: readonly string[], { program, peers, orders = [] }: D
   return result
 }
 
-test('several -c are answered one after the other', async () => {
+test('metallb vtysh runs several -c commands in order', async () => {
   const { status, stdout, stderr } = await vtysh(['-c', 'show bgp summary', '-c', 'show bfd peers json'])
   assert.deepEqual([status, stderr], [0, ''])
   assert.match(stdout, /^node iris1, [\s\S]*\[\n {2}\{\n {4}"multihop": true,\n {4}"peer": "10\.0\.0\.1",/)
 })
 
-test('debug and no debug are passed on to the speaker, which confirms', async () => {
+test('metallb vtysh forwards "debug" and "no debug" to the speaker and prints its response', async () => {
   const orders: [string, boolean][] = []
   const on = await vtysh(['-c', 'debug bgp neighbor 10.0.0.1'], { ...SPEAKER, orders })
   assert.deepEqual([on.status, on.stdout], [0, 'messages of BGP peer tor-a are in the log from now on\n'])
@@ -331,14 +331,14 @@ test('debug and no debug are passed on to the speaker, which confirms', async ()
 
 const WRONG: readonly (readonly [string, readonly string[], RegExp])[] = [
   [
-    'unknown words',
+    'an unknown command',
     ['-c', 'show running-config'],
     /^vtysh: there is no "show running-config" here; there is "show bgp summary", /,
   ],
-  ['no words', [], /^vtysh: this is no interactive shell: use -c with "show bgp summary"/],
+  ['a missing -c flag', [], /^vtysh: this is no interactive shell: use -c with "show bgp summary"/],
 ]
 for (const [name, args, expected] of WRONG) {
-  test(`status 1 and a sentence: ${name}`, async () => {
+  test(`metallb vtysh exits with 1 and prints an error for ${name}`, async () => {
     const { status, stdout, stderr } = await vtysh(args)
     assert.deepEqual([status, stdout], [1, ''])
     assert.match(stderr, expected)

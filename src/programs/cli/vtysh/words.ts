@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The commands of vtysh that are supported. */
+/** Parses the supported subset of FRR's vtysh commands. */
 import type { FamilyName } from './routes.ts'
 
 /**
- * A parsed command. `family` null: both; `neighbour` null: all. `unicast`: it was given after the family, which changes
- * the JSON output.
+ * A parsed vtysh command. A null `family` means both IPv4 and IPv6, and a null `neighbour` means all neighbors.
+ * `unicast` is true if that keyword followed the family, which changes the JSON layout.
  */
 export type VtyshCommand =
   | Readonly<{ what: 'summary'; family: FamilyName | null; unicast: boolean; json: boolean }>
@@ -14,7 +14,7 @@ export type VtyshCommand =
   | Readonly<{ what: 'bfd' | 'bfdCounters'; json: boolean }>
   | Readonly<{ what: 'debug'; neighbour: string; on: boolean }>
 
-/** Shown after an unknown command. */
+/** Syntax of the supported vtysh commands, listed in the error for an unknown command. */
 export const KNOWN_WORDS = [
   'show bgp summary',
   'show ip bgp',
@@ -30,7 +30,10 @@ const BFD = /^show bfd peers( counters)?$/i
 const BGP = /^show (ip )?bgp(?: (ipv[46])( unicast)?)?(?: (.+))?$/i
 const NEIGHBOURS = /^neighbors?(?: (\S+)( advertised-routes)?)?$/i
 
-/** Returns null for any other command. Words may be in any case; `ipv4 unicast` and `ipv6 unicast` may follow `bgp`. */
+/**
+ * Parses a vtysh command, ignoring case. `bgp` may be followed by `ipv4 unicast` or `ipv6 unicast`. Returns null if the
+ * command is not supported.
+ */
 export function parseWords(text: string): VtyshCommand | null {
   const words = text.trim().replaceAll(/\s+/g, ' ')
   const debug = DEBUG.exec(words)

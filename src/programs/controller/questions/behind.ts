@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What `status` finds in the Services themselves, and behind them. */
+/** Checks for `metallb status` on Service specs and on the Pods behind the Services. */
 import type { Finding } from '../../../advice/finding.ts'
 import { type Backends, remarksOn, withPods } from '../../../advice/pods.ts'
 import type { ServiceRow } from '../../../advice/status-document.ts'
@@ -9,12 +9,15 @@ import type { Service } from '../../../model/service.ts'
 import type { ControllerView } from '../controller.ts'
 import type { ServiceEntry } from '../services.ts'
 
-/** Whether clients can reach Pods by this Service. */
+/** Returns whether the Service has both an address and a Pod selector, so that clients can reach Pods through it. */
 export function hasPods({ service, held }: ServiceEntry): boolean {
   return held.ips.length > 0 && Object.keys(service.podSelector).length > 0
 }
 
-/** The Services whose Pods can be looked at: `focus`, then those that nobody announces, then those that changed last. */
+/**
+ * Returns the Services whose Pods can be checked, in priority order: `focus`, then unannounced Services, then the most
+ * recently changed.
+ */
 export function worthALook({ services }: ControllerView, focus: string | undefined): readonly KubeObject[] {
   const rank = ({ service, held }: ServiceEntry) =>
     service.key === focus ? 2 : Number(held.announced?.status === 'False')
@@ -28,7 +31,7 @@ function version({ object }: ServiceEntry): number {
   return Number(object.metadata.resourceVersion) || 0
 }
 
-/** The row with what is known about its Pods and its source ranges. */
+/** Returns the status row of a Service with the findings about its Pods and source ranges added. */
 export function withBackends(row: ServiceRow, all: ReadonlyMap<string, Backends>, view: ControllerView): ServiceRow {
   const behind = all.get(row.service)
   const remarks = remarksOn(view.services.get(row.service)?.object.spec, behind)
@@ -36,14 +39,17 @@ export function withBackends(row: ServiceRow, all: ReadonlyMap<string, Backends>
   return remarks.length === 0 ? told : { ...told, remarks }
 }
 
-/** Annotations and labels of our Services that look like ours and have no effect. */
+/** Returns findings for Service annotations and labels that resemble MetalLB's but have no effect. */
 export function misspeltIn({ services }: ControllerView): readonly Finding[] {
   return [...services.values()].flatMap(({ service }) =>
     service.type === 'LoadBalancer' ? misspeltOf(service) : wrongTypeOf(service),
   )
 }
 
-/** A Service of another type that asks for an address. With externalIPs, it has one already. */
+/**
+ * Returns a finding if a Service that is not a LoadBalancer requests an address. Services with externalIPs already have
+ * one and are exempt.
+ */
 function wrongTypeOf(service: Service): readonly Finding[] {
   const wish = (['loadBalancerIPs', 'address-pool'] as const).find((name) => annotation(service, name))
   if (wish === undefined || service.externalIps.length > 0) return []
@@ -51,7 +57,10 @@ function wrongTypeOf(service: Service): readonly Finding[] {
   return [{ code: 'notLoadBalancer', severity: 'warning', message, fix: '', concerns: [`Service ${service.key}`] }]
 }
 
-/** The page asks all the time, and a tenant decides how many keys have to be compared. */
+/**
+ * Caches the findings per Service, because the UI polls constantly and a tenant controls how many keys must be
+ * compared.
+ */
 const MISSPELT = new WeakMap<Service, readonly Finding[]>()
 
 function misspeltOf(service: Service): readonly Finding[] {

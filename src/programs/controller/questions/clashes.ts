@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Findings about addresses of our pools that Services use without having them from us. */
+/** Finds Services that use pool addresses which this controller did not allocate to them. */
 
 import type { Finding } from '../../../advice/finding.ts'
 import { addressesOf } from '../../../ipam/address-lists.ts'
@@ -11,7 +11,10 @@ import { list } from '../../../model/wording.ts'
 import type { ControllerView } from '../controller.ts'
 import { Rehearsal } from './rehearsal.ts'
 
-/** The warnings that the events of these Services have, and Services of other classes that count on us in vain. */
+/**
+ * Returns findings for address conflicts, matching the Warning events of those Services, and for Services of other
+ * classes that expect an announcement but get none.
+ */
 export async function clashesIn(view: ControllerView): Promise<readonly Finding[]> {
   const { model } = view.configuration
   const own = Array.from(view.services.values(), ({ service }) => service)

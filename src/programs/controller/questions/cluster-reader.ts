@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the answers to people need besides the controller's memory. It is read from the API server when somebody asks. */
+/** Reads from the API server, on demand, the data that diagnostics need and the controller does not cache. */
 
 import type { InstallationFacts } from '../../../advice/checks.ts'
 import { formatConflict, parseConflictEvent } from '../../../advice/conflict-event.ts'
@@ -25,28 +25,33 @@ import type { RunningSpeakers, SpeakerSurvey } from '../speaker-survey.ts'
 import { type InstallationPlace, installationReader } from './installation.ts'
 import { type PodReader, podReader } from './pod-reader.ts'
 
-/** Each is null if the API server does not answer in time. */
+/**
+ * On-demand reads of cluster state for diagnostics. Each resolves with null if the API server does not respond in time.
+ */
 export type ClusterReader = Readonly<{
-  /** Nodes with a running speaker. */
+  /** Lists the nodes with a running speaker. */
   speakers(): Promise<RunningSpeakers | null>
-  /** By node, the state of a speaker's Pod that does not run. */
+  /** Lists the Pod state for each node whose speaker Pod is not running. */
   stalled(): Promise<ReadonlyMap<string, string> | null>
   sessions(): Promise<readonly SessionRow[] | null>
   conflicts(): Promise<readonly ConflictRow[] | null>
-  /** The ConfigurationStates, in which speakers say what they have found and heard. */
+  /** Lists the ConfigurationStates, in which speakers report their findings and probe results. */
   states(): Promise<readonly unknown[] | null>
-  /** Null without Kubernetes. Up to ten seconds old, unless it is wanted `anew`. */
+  /**
+   * Reads the facts about the installation, or null without Kubernetes. They are cached for up to 10 s unless `refresh`
+   * is set.
+   */
   installation(anew: boolean): Promise<InstallationFacts | null>
   moves(): Promise<readonly MoveRow[] | null>
   endpoints(service: Pick<Service, 'namespace' | 'name'>): Promise<readonly Endpoint[] | null>
   pods: PodReader
-  /** Null also before Kubernetes 1.33, which has none. */
+  /** Lists the ServiceCIDRs. Also resolves with null before Kubernetes 1.33, which does not have them. */
   serviceCidrs(): Promise<readonly KubeObject[] | null>
-  /** All of them, or only that of this Service. */
+  /** Lists all GlobalServices, or only the one for the given Service. */
   globalServices(service?: Pick<Service, 'namespace' | 'name'>): Promise<readonly GlobalServiceRow[] | null>
 }>
 
-/** Without Kubernetes nobody can be asked. */
+/** A cluster reader without data, used when running on a manifest directory. */
 export const NO_CLUSTER: ClusterReader = {
   speakers: () => Promise.resolve(null),
   sessions: () => Promise.resolve(null),
@@ -61,14 +66,17 @@ export const NO_CLUSTER: ClusterReader = {
   globalServices: () => Promise.resolve(null),
 }
 
-/** People wait for the answer, and the rest of it is worth more than what is slow. */
+/** Timeout for each read. A user is waiting, and a partial result is more useful than a slow one. */
 const PATIENCE_MS = 2000
-/** Speakers repeat a conflict every minute while it lasts. */
+/**
+ * Age after which an address conflict event is considered resolved. Speakers repeat it every minute while the conflict
+ * lasts.
+ */
 const LASTS_MS = 150_000
 
 type Place = InstallationPlace & Readonly<{ speakers: Pick<SpeakerSurvey, 'running' | 'stalled'> }>
 
-/** Reads from this API server. */
+/** Creates a cluster reader that queries the given API server. */
 export function clusterReader(place: Place): ClusterReader {
   const { api, namespace, clock, speakers } = place
   const asked = async <T>(work: Promise<T>): Promise<T | null> => {
@@ -103,7 +111,7 @@ export function clusterReader(place: Place): ClusterReader {
   }
 }
 
-/** The conflicts that lasted until a moment ago, by the events `addressConflict` about Services. */
+/** Parses the `addressConflict` events of Services and returns the conflicts that were reported recently. */
 export function conflictsIn(events: readonly unknown[], nowMs: number): readonly ConflictRow[] {
   return events.flatMap((event) => {
     const [name, namespace] = [textAt(event, 'involvedObject', 'name'), textAt(event, 'involvedObject', 'namespace')]
@@ -124,7 +132,10 @@ export function conflictsIn(events: readonly unknown[], nowMs: number): readonly
 
 const MOST_MOVES = 500
 
-/** The events in which speakers say that they begin to announce a Service, the latest first. */
+/**
+ * Parses the `nodeAssigned` events with which speakers report that they start announcing a Service. Returns the latest
+ * first.
+ */
 export function movesIn(events: readonly unknown[]): readonly MoveRow[] {
   const all = events.flatMap((event) => {
     const said = /^announcing from node "([^"]+)" with protocol "(layer2|bgp)"/.exec(textAt(event, 'message'))
@@ -136,7 +147,10 @@ export function movesIn(events: readonly unknown[]): readonly MoveRow[] {
   return all.toSorted((a, b) => (a.at === b.at ? 0 : a.at < b.at ? 1 : -1)).slice(0, MOST_MOVES)
 }
 
-/** Reads a BGPSessionState, in which the BGPPeer has another name than the router. */
+/**
+ * Parses a BGPSessionState into a row. Its `bgpPeer` field is the BGPPeer name, and its `peer` field identifies the
+ * router.
+ */
 function sessionIn(object: unknown): readonly SessionRow[] {
   const status = fieldAt(object, 'status')
   const [node, peer, state] = [textAt(status, 'node'), textAt(status, 'bgpPeer'), textAt(status, 'bgpStatus')]

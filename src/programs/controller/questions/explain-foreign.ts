@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Whether speakers announce a LoadBalancer of a class that is not ours, and what would make them. */
+/** Explains whether speakers announce a LoadBalancer Service of another class, and what would make them do so. */
 
 import { addressesOf } from '../../../ipam/address-lists.ts'
 import { explainNotOwned } from '../../../ipam/clashes.ts'
@@ -14,13 +14,13 @@ import { Rehearsal, worldOf } from './rehearsal.ts'
 
 const PLAIN = { code: null, since: null, steps: [], history: [], remedy: null } as const
 
-/** The answer about a Service whose type is not LoadBalancer. */
+/** Returns the explanation for a Service whose type is not LoadBalancer. */
 export function explainOtherType({ key, type }: Service): Explanation {
   const answer = `it is of type ${type}, and only Services of type LoadBalancer get an address`
   return { ...PLAIN, answer, concerns: [`Service ${key}`] }
 }
 
-/** Everything that we know about a Service of another class. */
+/** Returns the explanation for a LoadBalancer Service whose class this controller does not handle. */
 export async function explainForeign(service: Service, { view, cluster, status }: Sources): Promise<Explanation> {
   const { model } = view.configuration
   const answer = `it has ${classOf(service)}, so another program gives it its address`

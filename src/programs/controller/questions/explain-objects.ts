@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Answers about addresses, pools, BGP peers and nodes. */
+/** Implements `metallb explain` for addresses, pools, BGP peers and nodes. */
 
 import type { Fact } from '../../../advice/explain-document.ts'
 import { linkStep } from '../../../advice/link-answers.ts'
@@ -18,11 +18,11 @@ import { list } from '../../../model/wording.ts'
 import type { Explanation, Sources } from './explain-types.ts'
 
 const QUIET = { concerns: [], code: null, since: null, history: [], remedy: null } as const
-/** Services that a list names one by one. */
+/** Maximum number of Services that an explanation lists individually. */
 const MOST_SERVICES = 10
 const MAX_LISTED_ADDRESSES = 32
 
-/** `ip` in canonical text. */
+/** Explains which pool contains an address and which Services or hosts use it. `ip` must be in canonical form. */
 export function explainAddress(ip: string, { view, status, heard }: Sources): Explanation {
   const { model } = view.configuration
   const parsed = parseIp(ip)
@@ -52,7 +52,7 @@ export function explainAddress(ip: string, { view, status, heard }: Sources): Ex
   }
 }
 
-/** How full it is, who announces it, who else uses its addresses, and which Services wait for it. */
+/** Explains a pool: its usage, its advertisements, other users of its addresses, and the Services waiting for it. */
 export function explainPool(pool: Pool, { view, status }: Sources): Explanation {
   const { ipv4, ipv6, next = [] } = status.pools.find(({ name }) => name === pool.name) ?? {}
   const { model } = view.configuration
@@ -99,7 +99,10 @@ export function explainPool(pool: Pool, { view, status }: Sources): Explanation 
   }
 }
 
-/** Says who has each address, and when a Service would get it. */
+/**
+ * Returns a fact for each externally used address of a pool, with its user and the condition under which it would be
+ * allocated.
+ */
 function describeInUse(inUse: readonly Taken[]): readonly Fact[] {
   const facts = inUse.slice(0, MAX_LISTED_ADDRESSES).map(({ ip, by, what }): Fact => {
     const rule = by === 'hint' ? 'allocated only if no other address of the pool is free' : 'allocated only on request'
@@ -109,7 +112,7 @@ function describeInUse(inUse: readonly Taken[]): readonly Fact[] {
   return left > 0 ? [...facts, { holds: null, about: '', text: `and ${left} more` }] : facts
 }
 
-/** Its sessions, as the speakers report them. */
+/** Explains a BGPPeer with the session states that the speakers report. */
 export function explainPeer({ name, nodes, partners }: Peer, { status }: Sources): Explanation {
   if (nodes.size === 0 && partners) return replaced(partners, 'sessions')
   const sessions = status.sessions?.filter(({ peer }) => peer === name) ?? null
@@ -139,7 +142,7 @@ function sessionFact({ node, state, message }: SessionRow): Fact {
   }
 }
 
-/** Whether it may announce, and what it announces. */
+/** Explains whether a node can announce addresses, and which Services it announces. */
 export function explainNode({ name }: Node, { status }: Sources): Explanation {
   const row = status.nodes.find((one) => one.name === name)
   const intentions = row ? intentionsOf(row) : []
@@ -172,7 +175,7 @@ function serviceFacts(rows: readonly ServiceRow[], foreign: readonly Fact[] = []
   return left > 0 ? [...facts, { holds: null, about: '', text: `and ${left} more` }] : facts
 }
 
-/** A fact for each Service of another class with an address in its status that `isMeant`. */
+/** Returns a fact for each Service of another class whose status has an address that satisfies `matches`. */
 function foreignFacts({ services }: Sources['view'], isMeant: (address: string) => boolean): readonly Fact[] {
   return [...services.foreign.values()].flatMap(({ service }) => {
     const addresses = addressesOf(service).filter(isMeant)
@@ -181,7 +184,7 @@ function foreignFacts({ services }: Sources['view'], isMeant: (address: string) 
   })
 }
 
-/** Reports whether a Service without an address requests this pool or one of its addresses, or could get one from it. */
+/** Returns whether a pending Service requests this pool or one of its addresses, or could get an address from it. */
 function isWaitingForPool({ service: key, state, code }: ServiceRow, pool: Pool, view: Sources['view']): boolean {
   const service = state === 'pending' ? view.services.get(key)?.service : undefined
   const { model } = view.configuration

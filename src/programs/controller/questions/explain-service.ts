@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Why a Service has its address or none, and why each node announces it or not. */
+/**
+ * Implements `metallb explain` for a Service: why it has or lacks an address, and why each node does or does not
+ * announce it.
+ */
 
 import type { ExplainStep, Fact } from '../../../advice/explain-document.ts'
 import { connectionFacts } from '../../../advice/kept-connections.ts'
@@ -43,12 +46,12 @@ import { Rehearsal, worldOf } from './rehearsal.ts'
 import { remedyFor } from './remedy.ts'
 import { serviceRow } from './status.ts'
 
-/** Nodes of which each is asked for its plan; there may be thousands. */
+/** Maximum number of nodes whose plan is computed for an explanation; a cluster may have thousands. */
 const MOST_NODES = 50
-/** Decisions that the answer repeats. */
+/** Maximum number of recent log entries included in an explanation. */
 const MOST_DECISIONS = 8
 
-/** Everything about one of our Services. */
+/** Returns the full explanation for a LoadBalancer Service that this controller handles. */
 export async function explainService(
   entry: ServiceEntry,
   { view, cluster, history, status }: Sources,
@@ -65,7 +68,7 @@ export async function explainService(
   const row = status.services.find((one) => one.service === service.key) ?? serviceRow(entry, view.announcers())
   const everywhere = onEachNode(model)
   const endpoints = known ?? everywhere
-  // A Service that waits for an address may get its Pods later; who would announce it is asked as if they were there.
+  // A pending Service may get its Pods later, so its announcer is planned as if they already existed.
   const isServed = endpoints.some(({ canServe }) => canServe)
   const stage = { view, key: service.key, endpoints: isServed ? endpoints : everywhere, speakers }
   const rehearsal = new Rehearsal(stage)
@@ -110,7 +113,9 @@ export async function explainService(
   }
 }
 
-/** A step if one of these addresses is in a network of the cluster itself. To announce it would not help. */
+/**
+ * Returns an explanation step if an address is inside a cluster-internal network, where announcing it would not help.
+ */
 function insideSteps(addresses: readonly string[], networks: readonly ClusterNetwork[]): readonly ExplainStep[] {
   const facts = addresses.flatMap((address) => {
     const ip = parseIp(address)
@@ -122,7 +127,7 @@ function insideSteps(addresses: readonly string[], networks: readonly ClusterNet
   return facts.length === 0 ? [] : [{ title: 'Networks', facts }]
 }
 
-/** The last decisions about this Service, the oldest first. */
+/** Returns the most recent logged decisions about a Service, oldest first. */
 function decisionsAbout(key: string, history: Sources['history']): Explanation['history'] {
   const own = history
     .mentioning(key)
@@ -130,7 +135,7 @@ function decisionsAbout(key: string, history: Sources['history']): Explanation['
   return own.slice(-MOST_DECISIONS).map((entry) => ({ at: textAt(entry, 'ts'), message: textAt(entry, 'msg') }))
 }
 
-/** Endpoints on all nodes, for a Service whose own are not known. */
+/** Returns one ready endpoint on every node, as a substitute when a Service's real endpoints are unknown. */
 export function onEachNode(model: Model | null): readonly Endpoint[] {
   return [...(model?.nodes.keys() ?? [])].map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
 }
@@ -191,7 +196,10 @@ function fact(holds: boolean | null, text: string, about = ''): Fact {
   return { holds, about, text }
 }
 
-/** Who gets the traffic of an address that several clusters share, and what this one does for it. */
+/**
+ * Builds the explanation step for an address that several clusters share: which clusters receive the traffic, and what
+ * this one announces.
+ */
 function clustersStep(service: Service, model: Model | null, shared: GlobalServiceRow | undefined): ExplainStep {
   const holding = model && holdingOf(service, model)
   const route = holding?.ok ? clusterRouteOf(service, holding) : fleetRouteOf(service)
@@ -215,7 +223,10 @@ function clustersStep(service: Service, model: Model | null, shared: GlobalServi
   }
 }
 
-/** Names who else has a claim to the requested addresses. The Service's own events leave out other namespaces. */
+/**
+ * Returns a step that lists the other users, retention records and reservations of the requested addresses. The
+ * Service's events omit those in other namespaces.
+ */
 function listClaimSteps(service: Service, ledger: Ledger): readonly ExplainStep[] {
   const { wanted } = requestOf(service, ledger)
   const facts = (wanted.ok ? wanted.ips.map(formatIp) : []).flatMap((address) => {
@@ -232,7 +243,7 @@ function listClaimSteps(service: Service, ledger: Ledger): readonly ExplainStep[
   return facts.length === 0 ? [] : [{ title: 'Requested addresses', facts }]
 }
 
-/** In the order of their names, as the allocator sees them. */
+/** Builds the explanation step that evaluates each pool for the Service, in name order as the allocator does. */
 function poolStep(service: Service, { pools }: Model, ledger: Ledger): ExplainStep {
   const own = service.ingress.length > 0 ? service.annotations[`${PREFIX}ip-allocated-from-pool`] : undefined
   const facts = pools.map((pool) => {
@@ -243,7 +254,10 @@ function poolStep(service: Service, { pools }: Model, ledger: Ledger): ExplainSt
   return { title: 'Pools', facts: facts.length === 0 ? [fact(false, 'there is no IPAddressPool')] : facts }
 }
 
-/** Why this pool gives the Service no address; null if it could. The words are mostly those of the refusal that it would get. */
+/**
+ * Returns why a pool cannot allocate an address to the Service, or null if it can. The message is usually that of the
+ * allocation error.
+ */
 function passedOver(pool: Pool, service: Service, ledger: Ledger): string | null {
   const asked = annotation(service, 'address-pool') ?? ''
   if (asked !== '' && !ledger.means(asked, pool.name)) return `the Service asks for pool ${asked}`
@@ -270,8 +284,8 @@ type Around = Readonly<{
 }>
 
 /**
- * Only speakers know carriers, networks and health checks. So if a later node of the election says that it answers, the
- * nodes before it were passed over. Returns the fact about each of these.
+ * Returns a fact for each node that outranks the actual Layer 2 announcer. Only speakers know about carriers, networks
+ * and health checks, so the controller infers that these nodes were skipped.
  */
 function passedOverNodes(service: Service, { endpoints, world, row, speakers }: Around): ReadonlyMap<string, Fact> {
   const answering = new Set(row.announcers?.flatMap(({ node, protocol }) => (protocol === 'layer2' ? [node] : [])))
@@ -289,13 +303,15 @@ function passedOverNodes(service: Service, { endpoints, world, row, speakers }: 
   )
 }
 
-/** What the speaker of a node reports about its interfaces, as the end of a sentence; '' if it reports nothing. */
+/**
+ * Formats the interface problems that a node's speaker reports as a message suffix, or returns '' if there are none.
+ */
 function reportOf(node: string, speakers: RunningSpeakers | null): string {
   const findings = Object.values(speakers?.get(node)?.links ?? {})
   return findings.length === 0 ? '' : `; its speaker reports: ${findings.join('; ')}`
 }
 
-/** What each node does for the Service, by protocol. */
+/** Builds the Layer 2 and BGP explanation steps, which state what each node does for the Service. */
 export function nodeSteps(service: Service, around: Around): readonly ExplainStep[] {
   const { endpoints, world, row, speakers, sessions } = around
   const { model } = world
@@ -324,7 +340,7 @@ export function nodeSteps(service: Service, around: Around): readonly ExplainSte
     )
     return announcing(node, `send ${list([...routes])}`, says('bgp', node))
   })
-  // A protocol that nobody wants for this pool is no trouble, unless the other one is not wanted, either.
+  // Omit a protocol that no advertisement selects for this pool, unless the same is true of the other protocol.
   const [forLayer2, forBgp] = [model.l2ByPool, model.bgpByPool].map((ads) => (ads.get(row.pool ?? '') ?? []).length > 0)
   return [
     ...(forLayer2 || !forBgp ? [{ title: 'Layer 2', facts: together(layer2) }] : []),
@@ -332,19 +348,25 @@ export function nodeSteps(service: Service, around: Around): readonly ExplainSte
   ]
 }
 
-/** Whether somebody should change this: rules for an address that several clusters share are no trouble. */
+/**
+ * Returns whether a reason for not announcing needs the user's attention. Intended reasons and multi-cluster sharing do
+ * not.
+ */
 function isAmiss({ reason }: Silence): boolean {
   return reason !== 'sharedByClusters' && !isIntended(reason)
 }
 
-/** What the node should do by the plan, beside what its speaker says; null: that is not known here. */
+/**
+ * Builds the fact that compares a node's planned announcement with its speaker's report. `isReported` is null if that
+ * is unknown.
+ */
 function announcing(node: string, what: string, says: boolean | null): Fact {
   const so =
     says === null ? '' : says ? ', and its speaker says that it does' : ', but its speaker does not say that it does'
   return fact(says ?? null, `should ${what}${so}`, node)
 }
 
-/** Nodes of which the same is true share a fact. */
+/** Merges identical facts about several nodes into one fact that lists the nodes. */
 function together(facts: readonly Fact[]): readonly Fact[] {
   const groups = Map.groupBy(facts, ({ holds, text }) => `${holds} ${text}`)
   return [...groups.values()].flatMap((group) => {

@@ -64,7 +64,7 @@ const ANSWERS: [string, string, boolean, RegExp][] = [
   ['node', 'node-2', true, /^nothing new is announced from it: it is excluded by its label/],
 ]
 for (const [kind, name, found, answer] of ANSWERS) {
-  test(`${kind} ${name}`, async () => {
+  test(`explain returns the expected summary for ${kind} ${name}`, async () => {
     const document = await asked(kind, name)
     assert.equal(document.found, found)
     assert.match(document.answer, answer)
@@ -74,7 +74,7 @@ for (const [kind, name, found, answer] of ANSWERS) {
 const factsOf = ({ steps }: ExplainDocument) =>
   steps.map(({ title, facts }) => [title, facts.map(({ holds, about, text }) => `${holds} ${about}: ${text}`)])
 
-test('a Service without an address: each pool, and why it was passed over', async () => {
+test('explain lists why each pool was skipped for a Service without an address', async () => {
   const document = await asked('service', 'shop/b')
   assert.deepEqual(factsOf(document).slice(1), [
     [
@@ -87,7 +87,7 @@ test('a Service without an address: each pool, and why it was passed over', asyn
   ])
 })
 
-test('a Service with an address: each node, and whether it announces', async () => {
+test('explain lists whether each node announces a Service with an address', async () => {
   const document = await asked('service', 'shop/a')
   assert.deepEqual(factsOf(document).slice(2), [
     [
@@ -100,7 +100,7 @@ test('a Service with an address: each node, and whether it announces', async () 
   ])
 })
 
-test('a peer: a session that is up says what was left out', async () => {
+test('explain shows the capability fallback message of an established BGP session', async () => {
   const objects = [...OBJECTS, peer('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' })]
   const message = 'the router refused our OPEN, so we left out hostname'
   const row = { node: 'node-1', peer: 'tor', router: '10.0.0.1', vrf: '', state: 'Established', bfd: 'N/A', message }
@@ -109,7 +109,7 @@ test('a peer: a session that is up says what was left out', async () => {
   assert.deepEqual(sessions, ['Sessions', [`null node-1: Established: ${message}`]])
 })
 
-test('a Service that several clusters share: who gets the traffic, and why nothing is announced here', async () => {
+test('explain shows which clusters receive the traffic of a shared Service and why this one does not announce it', async () => {
   const shared = { 'fleet.metallb.io/address': '192.0.2.1', 'fleet.metallb.io/rank': 'withdrawn' }
   const objects = [...OBJECTS.filter(({ metadata }) => metadata.name !== 'a'), service('a', shared), bgp('wan')]
   const row = { service: 'shop/a', address: '192.0.2.1', traffic: 'b,c', message: 'a is drained' }
@@ -127,7 +127,7 @@ test('a Service that several clusters share: who gets the traffic, and why nothi
   assert.match(String(routes), /^BGP,null node-1 and node-2: this cluster has withdrawn shop\/a/)
 })
 
-test('a cordoned node whose speaker runs with --drain-on-cordon is not the one that should answer', async () => {
+test('explain does not expect a cordoned node to announce if its speaker runs with --drain-on-cordon', async () => {
   const cordoned = core('Node', 'node-1', { spec: { unschedulable: true } }, { namespace: '' })
   const objects = [...OBJECTS.filter(({ kind }) => kind !== 'Node'), cordoned, node('node-2')]
   for (const [drainsOnCordon, facts] of [
@@ -148,10 +148,13 @@ test('a cordoned node whose speaker runs with --drain-on-cordon is not the one t
 
 const NO_CARRIER = 'there is no carrier on eth1'
 const OFF = { spec: { taints: [{ key: 'node.kubernetes.io/out-of-service' }] } }
-/** Name, node-1 (which comes first for the address), what its speaker reports, the node that answers, and the facts. */
+/**
+ * Each case has a name, the fields of node-1 (the hash winner), its speaker's findings, the announcing node, and the
+ * expected facts.
+ */
 const PASSED_OVER: [string, object, LinkFindings, string | null, string[], flags?: object][] = [
   [
-    'waits for its failback',
+    'is waiting for failback',
     {},
     {},
     'node-2',
@@ -172,7 +175,7 @@ const PASSED_OVER: [string, object, LinkFindings, string | null, string[], flags
     ],
   ],
   [
-    'has not said yet why it does not answer',
+    'does not announce and has reported no reason',
     {},
     {},
     'node-2',
@@ -182,7 +185,7 @@ const PASSED_OVER: [string, object, LinkFindings, string | null, string[], flags
     ],
   ],
   [
-    'has no carrier, and no other node answers',
+    'has no carrier and no other node announces',
     {},
     { noCarrier: NO_CARRIER },
     null,
@@ -203,7 +206,7 @@ const PASSED_OVER: [string, object, LinkFindings, string | null, string[], flags
   ],
 ]
 for (const [name, first, links, answering, facts, flags] of PASSED_OVER) {
-  test(`the first node of the election ${name}`, async () => {
+  test(`explain gives the reason when the Layer 2 hash winner ${name}`, async () => {
     const nodes = [core('Node', 'node-1', first, { namespace: '' }), node('node-2')]
     const objects = [...OBJECTS.filter(({ kind }) => kind !== 'Node'), ...nodes]
     const speakers = new Map([
@@ -223,14 +226,26 @@ for (const [name, first, links, answering, facts, flags] of PASSED_OVER) {
 const POOL = { 'metallb.io/address-pool': 'lan' }
 const CLASS = (loadBalancerClass: string) => ({ type: 'LoadBalancer', loadBalancerClass })
 const NOT_OURS: [name: string, spec: object, annotations: Record<string, string>, answer: RegExp, codes: string[]][] = [
-  ['the type was forgotten', { type: 'ClusterIP' }, POOL, /^it is of type ClusterIP, /, ['notLoadBalancer']],
-  ['a Service that asks for nothing', { type: 'NodePort' }, {}, /^it is of type NodePort, /, []],
+  [
+    'a ClusterIP Service with a pool annotation',
+    { type: 'ClusterIP' },
+    POOL,
+    /^it is of type ClusterIP, /,
+    ['notLoadBalancer'],
+  ],
+  ['a NodePort Service without annotations', { type: 'NodePort' }, {}, /^it is of type NodePort, /, []],
   ['a Service with externalIPs', { externalIPs: ['203.0.113.1'] }, POOL, /^it is of type ClusterIP, /, []],
-  ['a class that was meant for us', CLASS('metallb'), {}, /create it again without/, ['otherClass']],
-  ['the class of a program that is silent', CLASS('example.org/lb'), {}, /no other program has given it an/, []],
+  ['a Service with the mistaken class "metallb"', CLASS('metallb'), {}, /create it again without/, ['otherClass']],
+  [
+    'a Service of another class that has no address',
+    CLASS('example.org/lb'),
+    {},
+    /no other program has given it an/,
+    [],
+  ],
 ]
 for (const [name, spec, annotations, answer, codes] of NOT_OURS) {
-  test(`not our LoadBalancer: ${name}`, async () => {
+  test(`explain describes ${name}`, async () => {
     const sections = { spec: { ports: [{ port: 80 }], ...spec } }
     const objects = [...OBJECTS, core('Service', 'c', sections, { namespace: 'shop', annotations })]
     const document = await asked('service', 'c', { objects })
@@ -242,7 +257,7 @@ for (const [name, spec, annotations, answer, codes] of NOT_OURS) {
   })
 }
 
-test('a Service that binds a reservation asks for it', async () => {
+test('explain lists the reservation annotation among the requests of a Service', async () => {
   const objects = [...OBJECTS, service('c', { 'ipam.metallb.io/reservation': 'door' })]
   assert.match(String(factsOf(await asked('service', 'c', { objects }))[0]), /asks for \S+reservation: door/)
 })
@@ -257,7 +272,7 @@ const OUTSIDE: [kind: string, name: string, pools: string, announcer: string, is
   ['pool', 'vip', 'lan', 'node-1', false],
 ]
 for (const [kind, name, pools, announcer, isTold] of OUTSIDE) {
-  test(`${kind} ${name}, announced by ${announcer}, while node-1 is outside the network of ${pools}`, async () => {
+  test(`explain ${kind} ${name} filters the finding that node-1 is outside the network of pool ${pools} (announcer ${announcer})`, async () => {
     const message = `pool ${pools} is announced on Layer 2, and no network of this node contains it`
     const conditions = [{ type: 'metallb.io/poolOutsideNetworks', status: 'True', message }]
     const details = [{ code: 'poolOutsideNetworks', message, pools: pools.split(/, | and /) }]
@@ -277,7 +292,7 @@ const requestShared = (key: string) => ({
   'metallb.io/allow-shared-ip': key,
 })
 
-test("explain service: names the holder in another namespace, and does not propose that holder's sharing key", async () => {
+test('explain names the holder of an address in another namespace but does not suggest its sharing key', async () => {
   const spec = { type: 'LoadBalancer', ports: [{ port: 443 }] }
   const explainBeside = (namespace: string) => {
     const holder = core('Service', 'a', { spec }, { namespace, annotations: requestShared('secret') })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Makes the document `explain` for the thing that somebody asks about. */
+/** Builds the response of `metallb explain` for a Service, address, pool, BGP peer or node. */
 
 import { EXPLAINED_KINDS, type ExplainDocument, type ExplainedKind } from '../../../advice/explain-document.ts'
 import { concerned, type Finding } from '../../../advice/finding.ts'
@@ -15,7 +15,10 @@ import { statusOf } from './status.ts'
 
 export type Asked = Readonly<{ kind: string; name: string; nowMs: number }>
 
-/** Never throws for a wrong name: the document then says what was probably meant. */
+/**
+ * Returns the explanation of the named object. An unknown name does not throw: the response then suggests what was
+ * probably meant.
+ */
 export async function explain(origins: Origins, { kind, name, nowMs }: Asked): Promise<ExplainDocument> {
   const known = EXPLAINED_KINDS.find((one) => one === kind) ?? 'service'
   const asked = known === 'service' ? serviceNamed(origins, name) : ''
@@ -32,7 +35,10 @@ export async function explain(origins: Origins, { kind, name, nowMs }: Asked): P
   return { ...common, found: true, ...rest, isTrouble: findings.length > 0, findings }
 }
 
-/** Whether speakers say that this pool does not fit the networks of their nodes. */
+/**
+ * Returns whether a speaker's finding about its node's networks concerns this pool and, if given, one of its announcing
+ * nodes.
+ */
 function isAbout(finding: Finding, { pool, announcers }: PoolInUse): boolean {
   if (pool === null || !finding.pools?.includes(pool)) return false
   const nodes = new Set(concerned(finding, 'Node'))
@@ -41,7 +47,7 @@ function isAbout(finding: Finding, { pool, announcers }: PoolInUse): boolean {
 
 const NOTHING = { isTrouble: true, findings: [], code: null, since: null, steps: [], history: [], remedy: null }
 
-/** A text: there is no such thing. */
+/** Returns the explanation of an object, or an error message if it does not exist. */
 async function explanationOf(sources: Sources, kind: ExplainedKind, name: string): Promise<Explanation | string> {
   const { model } = sources.view.configuration
   switch (kind) {
@@ -72,7 +78,10 @@ async function explanationOf(sources: Sources, kind: ExplainedKind, name: string
   }
 }
 
-/** Finds a Service without its namespace, too, if only one has the name. LoadBalancers go before other types. */
+/**
+ * Finds a Service by `namespace/name`, or by name alone if that is unambiguous, preferring LoadBalancers. Returns an
+ * error message if there is no single match.
+ */
 function serviceNamed({ view: { services } }: Origins, name: string): ServiceEntry | ForeignEntry | string {
   const keys = [...services.values(), ...services.foreign.values()].flatMap(({ service }) =>
     service.type === 'LoadBalancer' ? service.key : [],

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Asks the API server what the checks need to know about the installation. */
+/** Fetches from the API server the facts about the installation that the diagnostic checks need. */
 import type { InstallationFacts, Lookup } from '../../../advice/checks.ts'
 import { KUBE_PROXY, KUBE_PROXY_KEY } from '../../../advice/kube-proxy.ts'
 import { type KubeApi, orNull } from '../../../kube/api.ts'
@@ -19,12 +19,12 @@ export type InstallationPlace = Readonly<{
   hasWebhooks: boolean
 }>
 
-/** Someone waits for the answer, and what is known is worth more than what is slow. */
+/** Timeout for each lookup. A user is waiting, and a partial result is more useful than a slow one. */
 const PATIENCE_MS = 3500
-/** The page asks every two seconds, and the trial of the webhooks may take three. */
+/** Time for which the facts are cached. The UI polls every 2 s, and the webhook probe can take 3 s. */
 const FRESH_MS = 10_000
 
-/** Returns a function that reads the facts, or repeats those of the last seconds unless they are wanted `anew`. */
+/** Returns a function that reads the installation facts. It reuses a recent result unless `refresh` is set. */
 export function installationReader(place: InstallationPlace): (anew: boolean) => Promise<InstallationFacts> {
   let known: Readonly<{ facts: Promise<InstallationFacts>; atMs: number }> | null = null
   return (anew) => {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Addresses that something else than a Service has, for the webhook of pools, `status`, `explain` and `doctor`. */
+/**
+ * Collects the addresses in use by something other than a Service, for the pool webhook, `status`, `explain` and
+ * `doctor`.
+ */
 
 import { quoted } from '../../../advice/edit.ts'
 import type { Remedy } from '../../../advice/finding.ts'
@@ -11,7 +14,10 @@ import type { Service } from '../../../model/service.ts'
 import type { ControllerView } from '../controller.ts'
 import type { ClusterReader } from './cluster-reader.ts'
 
-/** What no pool should contain. Without the networks of cluster IPs if the API server does not name them in time. */
+/**
+ * Returns the addresses and cluster networks that no pool should contain. ServiceCIDRs are omitted if the API server
+ * does not list them in time.
+ */
 export async function occupiedIn(
   view: ControllerView,
   cluster: Pick<ClusterReader, 'serviceCidrs'>,
@@ -24,10 +30,13 @@ export async function occupiedIn(
   }
 }
 
-/** Without addresses in its status, the controller gives the Service new ones. */
+/** Status patch that clears a Service's addresses, so that the controller allocates new ones. */
 const CLEAR = quoted(JSON.stringify({ status: { loadBalancer: { ingress: null } } }))
 
-/** Why the Service should give up an address, and how; null if it has no taken address. */
+/**
+ * Returns a problem description and a suggested fix if the Service has an address that something else uses, or null
+ * otherwise.
+ */
 export function takenFlaw(service: Service, taken: TakenAddresses, model: Model | null): Remedy | null {
   const held = wronglyHeld(service, taken)
   if (!held) return null

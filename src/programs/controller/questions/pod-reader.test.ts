@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The Pods are servers on loopback. test/cluster-whole/mistakes.long.test.ts has real ones. */
+/** The Pods are simulated by loopback servers. An end-to-end test covers real Pods. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
@@ -15,7 +15,7 @@ import { fieldAt } from '../../../lib/unchecked.ts'
 import { parseNode } from '../../../model/node.ts'
 import { MOST_SERVICES, podReader } from './pod-reader.ts'
 
-/** Not 127.0.0.1, where other programs may listen. */
+/** Avoids 127.0.0.1, where other processes may be listening. */
 const HOST = '127.0.32.1'
 const server = createServer((socket) => socket.destroy()).listen(0, HOST)
 await once(server, 'listening')
@@ -37,37 +37,57 @@ const service = (name: string, port: object = {}, namespace = 'shop') => {
 const createApi = (stream: KubeApi['stream']): KubeApi => ({ stream, request: () => assert.fail(), close() {} })
 
 const CASES: [name: string, pods: readonly object[], port: object, said: RegExp][] = [
-  ['all is well', [ready(), pod({})], { targetPort: OPEN }, /^true 1 of 2 is ready,true a Pod answers on port \d+$/],
-  ['a port by its name', [ready(HTTP)], { targetPort: 'http' }, /true a Pod answers on port http$/],
-  ['a name that no Pod has', [ready(HTTP)], { targetPort: 'web' }, /false no Pod has a port with the name "web"/],
   [
-    'the Pods listen on another port',
+    'Pod check reports ready Pods and an open target port',
+    [ready(), pod({})],
+    { targetPort: OPEN },
+    /^true 1 of 2 is ready,true a Pod answers on port \d+$/,
+  ],
+  ['Pod check resolves a named target port', [ready(HTTP)], { targetPort: 'http' }, /true a Pod answers on port http$/],
+  [
+    'Pod check reports a target port name that no Pod declares',
+    [ready(HTTP)],
+    { targetPort: 'web' },
+    /false no Pod has a port with the name "web"/,
+  ],
+  [
+    'Pod check reports that the Pods listen on a different port than the target port',
     [ready(HTTP)],
     { targetPort: 1 },
     /false no Pod answers on port 1, but on port \d+/,
   ],
-  ['they listen on the port of the Service', [ready()], { port: OPEN, targetPort: 1 }, /false .* but on port \d+/],
-  ['UDP is not tried', [ready()], { protocol: 'UDP' }, /^true 1 of 1 is ready$/],
   [
-    'a name in place of an address is not looked up',
+    'Pod check reports that the Pods listen on the Service port instead of the target port',
+    [ready()],
+    { port: OPEN, targetPort: 1 },
+    /false .* but on port \d+/,
+  ],
+  ['Pod check does not probe UDP ports', [ready()], { protocol: 'UDP' }, /^true 1 of 1 is ready$/],
+  [
+    'Pod check does not resolve a hostname in podIP',
     [{ ...ready(), status: { ...ready().status, podIP: 'localhost' } }],
     {},
     /ready$/,
   ],
-  ['no Pod', [], {}, /^false no Pod has the labels app=web/],
+  ['Pod check reports that no Pod matches the selector', [], {}, /^false no Pod has the labels app=web/],
   [
-    'an image is missing',
+    'Pod check reports an image pull error',
     [pod({ containerStatuses: [{ state: { waiting: { reason: 'ErrImagePull' } } }] })],
     {},
     /p is in ErrImagePull/,
   ],
   [
-    'its node is cordoned',
+    'Pod check reports a Pod that is pending on a cordoned node',
     [pending('2 node(s) were unschedulable', { nodeSelector: { name: 'n2' } })],
     {},
     /^false its Pod p is Pending: n2 is cordoned: run kubectl uncordon n2$/,
   ],
-  ['no node has room', [pending('2 Insufficient cpu')], {}, /the scheduler says "2 Insufficient cpu"$/],
+  [
+    "Pod check quotes the scheduler's message for an unschedulable Pod",
+    [pending('2 Insufficient cpu')],
+    {},
+    /the scheduler says "2 Insufficient cpu"$/,
+  ],
 ]
 for (const [name, items, port, said] of CASES) {
   test(name, async () => {
@@ -87,7 +107,7 @@ for (const [name, items, port, said] of CASES) {
   })
 }
 
-test('many Services and many questions cause few requests', async () => {
+test('PodReader bounds the number of requests for many Services and concurrent queries', async () => {
   let requests = 0
   const read = podReader(
     createApi(() => (requests++, streamList([]))),
@@ -98,7 +118,7 @@ test('many Services and many questions cause few requests', async () => {
   assert.equal(requests, MOST_SERVICES)
 })
 
-test('without the right to list Pods, nothing is said', async () => {
+test('PodReader returns no results without permission to list Pods', async () => {
   const read = podReader(
     createApi(() => {
       throw new Fault({ code: 'forbidden' }, 'no')
@@ -111,7 +131,7 @@ test('without the right to list Pods, nothing is said', async () => {
 const createServices = (namespace: string, count: number) =>
   Array.from({ length: count }, (_, at) => service(`web-${at}`, {}, namespace))
 
-test('podReader: keeps a bounded part of Pods that are huge in every field', async () => {
+test('PodReader bounds the cached size of Pods that are huge in every field', async () => {
   const huge = 'x'.repeat(100_000)
   const status = {
     podIP: huge,
@@ -131,7 +151,7 @@ test('podReader: keeps a bounded part of Pods that are huge in every field', asy
   assert.ok(JSON.stringify(backends).length < 30_000)
 })
 
-test('podReader: many Services of one namespace do not displace that of another', async () => {
+test('PodReader does not let many Services in one namespace displace a Service in another', async () => {
   const read = podReader(
     createApi(() => streamList([])),
     new SimClock(),
@@ -141,7 +161,7 @@ test('podReader: many Services of one namespace do not displace that of another'
   assert.equal(found.size, MOST_SERVICES)
 })
 
-test('podReader: slow lists of one namespace do not delay a question about another, and are aborted', async () => {
+test('PodReader aborts slow lists in one namespace and does not let them delay another', async () => {
   const clock = new SimClock()
   const slow: AbortSignal[] = []
   const api = createApi(async function* ({ path, signal }) {

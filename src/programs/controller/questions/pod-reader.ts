@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Looks at the Pods of Services when somebody asks: reads a few, and connects to their ports without sending anything. The
- * addresses are those that kubelets report, never those of EndpointSlices, which a tenant may be able to write.
+ * Checks the Pods of Services on demand: lists a few and opens TCP connections to their ports without sending data. It
+ * uses the Pod addresses that kubelets report, never those of EndpointSlices, which a tenant may be able to write.
  */
 import { connect, isIP } from 'node:net'
 import { type Backends, type PodSight, type PortSight, podSightOf } from '../../../advice/pods.ts'
@@ -16,34 +16,51 @@ import { Fault } from '../../../lib/fault.ts'
 import type { KubeObject } from '../../../lib/object.ts'
 import { fieldAt, listAt, textAt, textsOf } from '../../../lib/unchecked.ts'
 
-/** For one question, shared round-robin between namespaces. So many Services of one namespace may also wait for their list. */
+/**
+ * Maximum number of Services whose Pods one query checks, shared round-robin between namespaces. It also limits the
+ * queued lists per namespace.
+ */
 export const MOST_SERVICES = 30
-/** Of one Service: Pods that are read, ports that are tried, and ready Pods on which they are tried. */
+/** Limits per Service: Pods that are read, ports that are probed, and ready Pods on which they are probed. */
 const MOST_PODS = 10
 const MOST_PORTS = 4
 const MOST_TRIED = 3
-/** Lists that are read at the same time, in all and for one namespace. Very many or huge Pods make a list slow. */
+/**
+ * Maximum number of concurrent Pod lists, in total and per namespace. Very many or very large Pods make a list slow.
+ */
 const MAX_LISTS = 4
 const MAX_LISTS_PER_NAMESPACE = 2
 const LIST_TIMEOUT_MS = 5000
-/** The longest valid label key, which is longer than any valid name, address or label value. */
+/**
+ * Maximum length of a cached string. It is that of the longest valid label key, which exceeds any valid name, address
+ * or label value.
+ */
 const MAX_TEXT_CHARS = 317
 const CONNECT_MS = 300
 const PATIENCE_MS = 1500
-/** The page asks all the time. A look is repeated after the first time, and forgotten after the second. */
+/**
+ * Results are cached because the UI polls constantly. An entry is refreshed after the first duration and evicted after
+ * the second.
+ */
 const FRESH_MS = 5000
 const KEPT_MS = 15_000
 
 type Answer = Exclude<PortSight['answer'], 'undeclared'>
 type Look = Readonly<{ version: string | undefined; atMs: number; backends: Backends }>
 
-/** Takes Services with a selector, and returns by `namespace/name` what is known in time. */
+/**
+ * Checks the Pods of Services that have a selector, and returns the results that arrive in time, keyed by
+ * `namespace/name`.
+ */
 export type PodReader = (services: readonly KubeObject[]) => Promise<ReadonlyMap<string, Backends>>
 
-/** Without the right to list Pods, nothing is ever known. */
+/**
+ * Creates a caching reader for the Pods behind Services. It returns no results without the RBAC permission to list
+ * Pods.
+ */
 export function podReader(api: KubeApi, clock: Clock): PodReader {
   const looks = new Map<string, Look>()
-  /** By Service and version, so that concurrent questions share a request. */
+  /** In-flight checks keyed by Service and resourceVersion, so that concurrent queries share one request. */
   const pending = new Map<string, Promise<void>>()
   const slots = new ListSlots()
   const slices = new Slices()
@@ -78,13 +95,13 @@ export function podReader(api: KubeApi, clock: Clock): PodReader {
   }
 }
 
-/** Limits the concurrent lists, and gives free slots to the namespaces round-robin. */
+/** Limits the number of concurrent Pod lists and assigns free slots to namespaces round-robin. */
 class ListSlots {
   readonly #waiting = new FairQueue<() => void>()
   readonly #quota = new TenantQuota(MAX_LISTS_PER_NAMESPACE)
   #running = 0
 
-  /** Calls `list` when it has a slot. Returns null at once if too many lists of the namespace are waiting. */
+  /** Calls `list` once a slot is free. Returns null immediately if too many lists of the namespace are queued. */
   async run<Result>(namespace: string, list: () => Promise<Result>): Promise<Result | null> {
     if (this.#waiting.count(namespace) >= MOST_SERVICES) return null
     await new Promise<void>((resolve) => {
@@ -146,7 +163,10 @@ async function readPods(
   }
 }
 
-/** `podSightOf` limits the lists. This bounds and copies each string, because a substring keeps its whole original in memory. */
+/**
+ * Truncates and copies each string of a Pod summary, because a substring would keep its whole original in memory.
+ * `podSightOf` has already limited the lists.
+ */
 function limitTexts({ name, address, isReady, waiting, unplaced, nodeSelector, ports }: PodSight): PodSight {
   return {
     name: limitText(name),
@@ -165,7 +185,7 @@ function limitText(text: string): string {
   return copyString(text.slice(0, MAX_TEXT_CHARS))
 }
 
-/** Tries the TCP ports in the `spec` of a Service on some of the ready Pods. */
+/** Probes the TCP target ports in a Service's `spec` on some of its ready Pods. */
 export async function tryPorts(spec: unknown, pods: readonly PodSight[]): Promise<readonly PortSight[]> {
   const ready = pods.filter(({ isReady, address }) => isReady && isIP(address) !== 0).slice(0, MOST_TRIED)
   const ports = listAt(spec, 'ports').filter((port) => textAt(port, 'protocol') === 'TCP')
@@ -183,7 +203,7 @@ async function tryPort(servicePort: unknown, pods: readonly PodSight[]): Promise
     if (answer) refusing = pod
   }
   if (!refusing) return { target, answer: 'undeclared' }
-  // Some network plugins refuse in the name of a NetworkPolicy. An open port beside the closed one rules that out.
+  // Some CNI plugins refuse connections to enforce a NetworkPolicy. Another open port on the same Pod rules that out.
   const { address, ports } = refusing
   const others = [...new Set([...ports.slice(0, MOST_PORTS).map(({ port }) => port), outer, 80])]
   const answers = await Promise.all(others.map((port) => knock(address, port)))

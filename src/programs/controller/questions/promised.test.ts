@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Kept and reserved addresses, as each command and the page show them. */
+/** Tests how the CLI commands and the UI show retained and reserved addresses. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { pool } from '../../../../test/model/objects.ts'
@@ -18,7 +18,7 @@ function object(name: string, sections: object) {
   return { apiVersion: 'ipam.metallb.io/v1alpha1', kind: 'AddressReservation', metadata, ...sections }
 }
 
-test('status, explain address and the page show kept and reserved addresses, and a reservation that is of no use', async () => {
+test('status, explain address and the UI show retained addresses, reserved addresses and an invalid reservation', async () => {
   const api = new MemoryObjects({ versioned: true })
   api.apply(
     pool('p', ['192.0.2.1-192.0.2.3'], { keepFor: '1h' }),

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reserved and kept addresses, for `status`, `explain address` and the page. */
+/** Lists reserved and retained addresses for `status`, `explain address` and the UI. */
 import type { PromisedRow } from '../../../advice/status-document.ts'
 import { textAt } from '../../../lib/unchecked.ts'
 import { noteName, untilOf } from '../../../model/reservation.ts'
 import { list } from '../../../model/wording.ts'
 import type { ControllerView } from '../controller.ts'
 
-/** The reservations, then the kept addresses, those that end first at the top. */
+/** Returns a status row for each reservation, followed by the retained addresses in order of expiry. */
 export function promisedRows({ reservations, notes }: ControllerView['promises']): readonly PromisedRow[] {
   const reserved = Array.from(reservations, ([name, { reservation, status }]) => {
     const { addresses, service, namespaces } = reservation

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tries what a change would do for one Service, on the objects that the controller has in memory. The code that decides
- * is that of the daemons and of `simulate`: it composes the configuration, allocates, and plans. Nothing is written.
+ * In-memory dry run that evaluates the effect of a change on one Service, using the controller's cached objects. It
+ * runs the same configuration, allocation and planning code as the daemons and `simulate`, and writes nothing.
  */
 
 import { type Edit, edited } from '../../../advice/edit.ts'
@@ -26,32 +26,33 @@ import { obstacleTo } from '../../daemon/held-back.ts'
 import type { ControllerView } from '../controller.ts'
 import type { RunningSpeakers } from '../speaker-survey.ts'
 
-/** The Service in question, and what is known about it besides the controller's memory. */
+/** Input of a dry run: the Service to evaluate, the controller's caches, and data fetched from the API server. */
 export type Stage = Readonly<{
   view: Pick<ControllerView, 'configuration' | 'services' | 'taken' | 'promises'>
-  /** `namespace/name` */
+  /** The Service to evaluate, as `namespace/name`. */
   key: string
   endpoints: readonly Endpoint[]
-  /** Nodes with a running speaker; null: each node that Kubernetes hears from has one. */
+  /** The nodes with a running speaker, or null to assume one on every reachable node. */
   speakers: RunningSpeakers | null
 }>
 
 export type Outcome = Readonly<{
-  /** The Service with the addresses that it would have. */
+  /** The Service with the addresses that it would get. */
   service: Service
   refusal: Refusal | null
-  /** A node that would announce it; null: none. */
+  /** A node that would announce the Service, or null if none would. */
   announcer: string | null
   model: Model
-  /** What all other Services hold. */
+  /** The allocations of all other Services. */
   ledger: Ledger
 }>
 
 const slices = new Slices()
 
+/** Evaluates in memory which address and announcer a Service would get after hypothetical edits. */
 export class Rehearsal {
   readonly #stage: Stage
-  /** Who holds what, without the Service in question; rebuilt when the pools differ. */
+  /** Cached allocations of all Services except the evaluated one; rebuilt when the pools change. */
   #ledger: Ledger | null = null
   #pools: Model['pools'] | null = null
 
@@ -59,7 +60,10 @@ export class Rehearsal {
     this.#stage = stage
   }
 
-  /** The addresses that all other Services hold, in these pools. */
+  /**
+   * Returns an allocation table for the given pools that contains the addresses of all Services except the evaluated
+   * one.
+   */
   async ledgerOf({ pools, heldPools }: Pick<Model, 'pools' | 'heldPools'>): Promise<Ledger> {
     if (this.#ledger && this.#pools === pools) return this.#ledger
     const { services } = this.#stage.view
@@ -78,7 +82,10 @@ export class Rehearsal {
     return ledger
   }
 
-  /** What these edits would lead to. Null if the Service or the pools cannot be read then. */
+  /**
+   * Returns the allocation and announcer that the Service would get after the edits, or null if they make the Service
+   * or the pools invalid.
+   */
   async try(edits: readonly Edit[]): Promise<Outcome | null> {
     const { view, key, endpoints, speakers } = this.#stage
     const changed = new Map(edits.map(edited).map((object) => [keyOfObject(object), object]))
@@ -88,7 +95,7 @@ export class Rehearsal {
     const ledger = await this.ledgerOf(model)
     const { lease, refusal } = converge(ledger, service)
     ledger.release(key)
-    // A move takes the lease of another Service away.
+    // An address move removes the allocation of another Service, so restore it.
     const moved = view.services.get(displacedBy(requestOf(service, ledger)))
     if (moved) book(ledger, moved.service)
     const after = { ...service, ingress: (lease?.ips ?? []).map((ip) => ({ ip })) }
@@ -127,7 +134,8 @@ function modelWith(
 }
 
 /**
- * The cluster for plans. `speakers` are the nodes with a running speaker; null: each one that Kubernetes hears from.
+ * Builds the cluster state for the announcement planner. `speakers` lists the nodes with a running speaker; null
+ * assumes one on every reachable node.
  */
 export function worldOf(model: Model, speakers: RunningSpeakers | null): World {
   const there = model.nodes.values().filter(({ name, isLost }) => !isLost && (speakers?.has(name) ?? true))
@@ -142,7 +150,7 @@ export function worldOf(model: Model, speakers: RunningSpeakers | null): World {
   }
 }
 
-/** How the speaker of this node treats a cordon. */
+/** Returns whether the node's speaker drains when the node is cordoned. */
 export function drainsOf(
   { name }: Pick<Node, 'name'>,
   speakers: RunningSpeakers | null,

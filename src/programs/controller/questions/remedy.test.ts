@@ -19,11 +19,11 @@ const EXCLUDED = { 'node.kubernetes.io/exclude-from-external-load-balancers': ''
 const [LAN, FULL, HERE] = [pool('lan', ['192.0.2.1-192.0.2.9']), pool('lan', ['192.0.2.1/32']), node('node-1')]
 const pinned = (namespace: string) => ({ serviceAllocation: { namespaces: [namespace] } })
 
-/** What there is, the commands of the smallest change that helps, and what to check before. */
+/** Each case has a name, the existing objects, the commands of the smallest fix, and an optional caution. */
 const ROWS: [string, readonly KubeObject[], readonly string[], caution?: string][] = [
-  ['all is well', [LAN, l2('all'), HERE, service('web')], []],
+  ['the Service is healthy', [LAN, l2('all'), HERE, service('web')], []],
   [
-    'no pool and no advertisement',
+    'there is no pool and no advertisement',
     [HERE, service('web')],
     [
       `kubectl apply -f - <<'END'
@@ -53,12 +53,12 @@ END`,
     ],
   ],
   [
-    'the pool is full, and there is another one by name',
+    'the pool is full and another pool has autoAssign off',
     [FULL, pool('spare', ['198.51.100.0/28'], { autoAssign: false }), l2('all'), HERE, service('a'), service('web')],
     ['kubectl annotate -n shop service web --overwrite metallb.io/address-pool=spare'],
   ],
   [
-    'the pool is for another namespace',
+    'the pool is restricted to another namespace',
     [pool('lan', ['192.0.2.1-192.0.2.9'], pinned('bank')), l2('all'), HERE, service('web')],
     [
       `kubectl patch -n metallb-system ipaddresspool lan --type merge -p '{"spec":{"serviceAllocation":{"namespaces":["bank","shop"]}}}'`,
@@ -66,27 +66,27 @@ END`,
     'Pool lan is reserved: ask first those whose it is.',
   ],
   [
-    'a misspelt pool',
+    'the pool name is misspelled',
     [LAN, l2('all'), HERE, asks('address-pool', 'lam')],
     ['kubectl annotate -n shop service web --overwrite metallb.io/address-pool=lan'],
   ],
   [
-    'a misspelt annotation',
+    'an annotation key is misspelled',
     [LAN, pool('wan', ['198.51.100.0/28']), l2('all'), HERE, asks('adress-pool', 'wan')],
     ['kubectl annotate -n shop service web --overwrite metallb.io/adress-pool- metallb.io/address-pool=wan'],
   ],
   [
-    'an address that no pool has',
+    'the annotation requests an address outside all pools',
     [LAN, l2('all'), HERE, asks('loadBalancerIPs', '203.0.113.1')],
     ['kubectl annotate -n shop service web --overwrite metallb.io/loadBalancerIPs-'],
   ],
   [
-    'the same in spec.loadBalancerIP',
+    'spec.loadBalancerIP requests an address outside all pools',
     [LAN, l2('all'), HERE, service('web', {}, { loadBalancerIP: '203.0.113.1' })],
     [`kubectl patch -n shop service web --type merge -p '{"spec":{"loadBalancerIP":null}}'`],
   ],
   [
-    'no advertisement',
+    'the pool has no advertisement',
     [LAN, HERE, service('web')],
     [
       `kubectl apply -f - <<'END'
@@ -98,7 +98,7 @@ END`,
     ],
   ],
   [
-    'no advertisement, and another one has the name of the pool',
+    'the pool has no advertisement and its name is used by another one',
     [
       LAN,
       pool('wan', ['198.51.100.0/28'], { autoAssign: false }),
@@ -116,7 +116,7 @@ END`,
     ],
   ],
   [
-    'no advertisement where there are only routers',
+    'the pool has no advertisement and BGPPeers exist',
     [LAN, HERE, peer('tor'), service('web')],
     [
       `kubectl apply -f - <<'END'
@@ -139,7 +139,7 @@ END`,
     'This changes L2Advertisement all for other Services, too.',
   ],
   [
-    'the address is shared by a key with a line that looks like a command',
+    'the sharing key contains a line that looks like a command',
     [
       LAN,
       l2('all'),
@@ -152,10 +152,10 @@ END`,
     ],
     ['kubectl annotate -n shop service web --overwrite metallb.io/loadBalancerIPs-'],
   ],
-  ['BGP alone is enough', [LAN, bgp('all'), peer('tor'), HERE, service('web')], []],
+  ['the Service is announced only by BGP', [LAN, bgp('all'), peer('tor'), HERE, service('web')], []],
 ]
 for (const [name, objects, expected, caution] of ROWS) {
-  test(`${name}: ${expected.length === 0 ? 'nothing to do' : 'what helps'}`, async () => {
+  test(`suggestFix returns ${expected.length === 0 ? 'nothing' : 'the smallest fix'} when ${name}`, async () => {
     const api = new MemoryObjects()
     api.apply(...objects)
     const client = api.open()

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the smallest change that gives a Service an address and a node that announces it, by trying. */
+/** Searches with dry runs for the smallest change that gives a Service an address and an announcing node. */
 
 import { commandOf, edited } from '../../../advice/edit.ts'
 import type { ExplainDocument } from '../../../advice/explain-document.ts'
@@ -10,12 +10,18 @@ import type { ControllerView } from '../controller.ts'
 import type { ServiceEntry } from '../services.ts'
 import type { Outcome, Rehearsal } from './rehearsal.ts'
 
-/** A Service may lack several things, such as a pool and an advertisement for it. */
+/**
+ * Maximum number of changes in one suggested fix. A Service may need several, such as a pool and an advertisement for
+ * it.
+ */
 const MOST_CHANGES = 3
 
 type Found = Readonly<{ proposal: Proposal; outcome: Outcome }>
 
-/** Null if no change that we know of helps, and if nothing has to be changed. */
+/**
+ * Returns the commands that would get the Service an address and an announcer, or null if no change is needed or no
+ * known change helps.
+ */
 export async function remedyFor(
   { services, configuration }: Pick<ControllerView, 'configuration' | 'services'>,
   key: string,
@@ -25,7 +31,7 @@ export async function remedyFor(
   let now = await rehearsal.try([])
   if (!entry || !now) return null
   if (rankOf(now) === DONE) {
-    // Nothing is lacking, but the Service may get something else than it asks for in a misspelt annotation.
+    // The Service works, but a misspelled annotation may keep it from getting what was intended.
     for (const proposal of corrections(entry).filter(isCopyable)) {
       const outcome = await rehearsal.try([proposal])
       if (outcome && rankOf(outcome) === DONE) return remedyOf([proposal], outcome)
@@ -51,12 +57,15 @@ function remedyOf(chosen: readonly Proposal[], { service, announcer }: Outcome):
 
 const DONE = 2
 
-/** 0: no address; 1: nobody announces it; 2: all is well. */
+/** Ranks a dry run result: 0 for no address, 1 for an address that no node announces, 2 for healthy. */
 function rankOf({ service, announcer }: Outcome): number {
   return service.ingress.length === 0 ? 0 : announcer === null ? 1 : DONE
 }
 
-/** Clients may know an address that nobody announces at the moment. */
+/**
+ * Returns whether the Service keeps all its addresses after a change. Clients may know an address even while it is not
+ * announced.
+ */
 function keepsAddresses({ service }: Outcome, after: Outcome): boolean {
   return service.ingress.every(({ ip }) => after.service.ingress.some((one) => one.ip === ip))
 }
@@ -69,7 +78,9 @@ type Search = Readonly<{
   rehearsal: Pick<Rehearsal, 'try'>
 }>
 
-/** The first change after which all is well, else the first one that helps at all. */
+/**
+ * Returns the first candidate change that makes the Service healthy, else the first that improves its rank, else null.
+ */
 async function better({ configuration, entry, now, chosen, rehearsal }: Search): Promise<Found | null> {
   const changed = new Map(chosen.map((edit) => [keyOfObject(edit.object), edited(edit)]))
   const objects = [...configuration.objects.filter((object) => !changed.has(keyOfObject(object))), ...changed.values()]
@@ -86,7 +97,10 @@ async function better({ configuration, entry, now, chosen, rehearsal }: Search):
   return helpful
 }
 
-/** Whether people can copy the command: a tenant's value may contain a line that looks like another one. */
+/**
+ * Returns whether the command is safe to copy and paste. A tenant's value could contain a line that looks like another
+ * command.
+ */
 function isCopyable(edit: Proposal): boolean {
   return 'isNew' in edit || printable(commandOf(edit)) === commandOf(edit)
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Adds the suggested command to Services that no node announces. Their condition has it only as part of its message. */
+/**
+ * Adds the suggested command to the status rows of unannounced Services. Their condition contains it only as part of
+ * the message text.
+ */
 import type { InstallationFacts } from '../../../advice/checks.ts'
 import { buildRemedy } from '../../../advice/cures.ts'
 import { type Remedy, sentenceFor } from '../../../advice/finding.ts'
@@ -11,14 +14,15 @@ import type { ControllerView } from '../controller.ts'
 
 type RemedySources = Readonly<{
   services: ControllerView['services']
-  /** The ConfigurationStates. */
+  /** The speakers' ConfigurationStates. */
   states: readonly unknown[]
   barred: InstallationFacts['barred']
 }>
 
 /**
- * Returns a function that sets `cause` and `remedy` of a row from the typed source of its condition. A source is used only if it
- * yields exactly the message of the condition, so the report of a speaker that the leader ignores has no effect.
+ * Returns a function that sets the cause and suggested fix of a Service row from the structured source of its
+ * condition. A source is used only if it reproduces the condition's message exactly, so a speaker report that the
+ * leader ignores has no effect.
  */
 export function createRemedyResolver({ services, states, barred }: RemedySources): (row: ServiceRow) => ServiceRow {
   const entries = new Map<string, NotAnnouncedEntry[]>()
@@ -49,7 +53,7 @@ function readInstallationRemedy(barred: InstallationFacts['barred']): Remedy | u
   try {
     return barred()?.remedy
   } catch (thrown) {
-    // The check of the installation reports this error.
+    // The installation check reports this error.
     if (thrown instanceof Fault) return undefined
     throw thrown
   }

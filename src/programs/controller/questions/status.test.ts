@@ -56,7 +56,7 @@ const BAD = pool('wrong', ['192.0.2.10'])
 
 const ROWS: [string, readonly KubeObject[], (document: StatusDocument) => unknown, unknown][] = [
   [
-    'Services: those in trouble first, with the code and the sentence of their conditions',
+    'status lists unhealthy Services first, with the reason and message of their conditions',
     [LAN, service('a'), service('b')],
     ({ services }) => services.map(({ service: name, state, code, message }) => [name, state, code, message]),
     [
@@ -65,7 +65,7 @@ const ROWS: [string, readonly KubeObject[], (document: StatusDocument) => unknow
     ],
   ],
   [
-    'pools: how full they are, by family',
+    'status reports the usage of each pool by IP family',
     [LAN, pool('vast', ['2001:db8::/48']), service('a')],
     ({ pools }) => pools.map(({ name, ipv4, ipv6 }) => [name, ipv4, ipv6]),
     [
@@ -74,7 +74,7 @@ const ROWS: [string, readonly KubeObject[], (document: StatusDocument) => unknow
     ],
   ],
   [
-    'configuration: what is held back, and by what',
+    'status reports which part of the configuration is stale and the error that causes it',
     [BAD, l2('lan')],
     ({ heldBack, warnings }) => [
       heldBack.map(({ part, message, errors }) => [part, message, errors[0]?.code]),
@@ -83,7 +83,7 @@ const ROWS: [string, readonly KubeObject[], (document: StatusDocument) => unknow
     [[['pools', 'no pools are in use, because of an error', 'invalidAddress']], []],
   ],
   [
-    'nodes: those that cannot announce first',
+    'status lists nodes that cannot announce first',
     [LAN, node('a'), node('b', {}, { conditions: [{ type: 'Ready', status: 'Unknown' }] }), node('c')],
     ({ nodes }) => nodes.map(({ name, ready, speaker }) => [name, ready, speaker]),
     [
@@ -93,7 +93,7 @@ const ROWS: [string, readonly KubeObject[], (document: StatusDocument) => unknow
     ],
   ],
   [
-    'nodes: a cordoned one is drained if its speaker runs with --drain-on-cordon',
+    'status shows a cordoned node as drained only if its speaker runs with --drain-on-cordon',
     [LAN, ...['a', 'd'].map((name) => core('Node', name, { spec: { unschedulable: true } }, { namespace: '' }))],
     ({ nodes }) => nodes.map(({ name, drained }) => [name, drained]),
     [
@@ -108,7 +108,7 @@ for (const [name, objects, part, expected] of ROWS) {
   })
 }
 
-test('GlobalServices are read if a Service here is one of them', async () => {
+test('status reads GlobalServices only if a local Service belongs to one', async () => {
   const row = { service: 'default/a', address: '192.0.2.10', traffic: 'b', message: 'a is drained' }
   const around = { globalServices: () => Promise.resolve([row]) }
   assert.deepEqual((await asked([LAN, service('a')], around)).globalServices, [])
@@ -116,13 +116,13 @@ test('GlobalServices are read if a Service here is one of them', async () => {
   assert.deepEqual((await asked([LAN, shared], around)).globalServices, [row])
 })
 
-test('a controller that follows names the leader, and knows what objects say', async () => {
+test('status on a follower names the leader and is built from the cached objects', async () => {
   const { leads, leader, services, pools } = await asked([LAN, service('a')], {}, true)
   assert.deepEqual([leads, leader, services.length, services[0]?.state], [false, 'controller-1', 1, 'pending'])
   assert.deepEqual(pools[0]?.name, 'lan')
 })
 
-test('the leader’s Pod, by the identity in the Lease', () => {
+test("the leader's Pod name is parsed from the Lease holder identity", () => {
   assert.equal(podOf('controller-7d5-x_1b2c_9f'), 'controller-7d5-x')
   assert.equal(podOf(null), null)
 })
@@ -139,7 +139,7 @@ const conflict = (name: string, lastTimestamp: string, address = '192.0.2.10') =
   lastTimestamp,
 })
 
-test('a conflict counts while speakers repeat it', () => {
+test('parseRecentConflicts returns only conflicts that a speaker has reported recently', () => {
   const events = [conflict('old', '1970-01-01T00:00:00Z'), conflict('new', '1970-01-01T00:04:00Z'), conflict('bad', '')]
   const found = conflictsIn(events, 300_000)
   assert.deepEqual(
@@ -148,7 +148,7 @@ test('a conflict counts while speakers repeat it', () => {
   )
 })
 
-test('a tenant, who may write such events, can neither say anything else, nor name an address of others', async () => {
+test("status ignores forged text and other Services' addresses in conflict events that a tenant wrote", async () => {
   const at = '1970-01-01T00:04:00Z'
   const events = [conflict('a', at, '192.0.2.10: run x'), conflict('b', at), conflict('a', at, '::1')]
   const conflicts = () => Promise.resolve(conflictsIn([...events, conflict('a', at)], 300_000))
@@ -168,16 +168,16 @@ const HELD = { ips: ['192.0.2.1'], pool: 'lan', condition: null, announced: null
 const SILENT = { status: 'False', reason: 'notOwner', message: 'no endpoint' } as const
 const REFUSED = { status: 'True', reason: 'invalidRequest', message: 'no IP address' } as const
 const HOLDINGS: [string, object, readonly { node: string; protocol: 'layer2' }[] | null, string][] = [
-  ['a node says that it announces it', {}, [{ node: 'a', protocol: 'layer2' }], 'announced'],
-  ['no node says so yet', {}, [], 'assigned'],
-  ['nobody knows here', {}, null, 'assigned'],
-  ['no node announces it', { announced: SILENT }, [], 'silent'],
+  ['a node reports announcing it', {}, [{ node: 'a', protocol: 'layer2' }], 'announced'],
+  ['no node has reported announcing it yet', {}, [], 'assigned'],
+  ['the announcing nodes are unknown', {}, null, 'assigned'],
+  ['its Announced condition is False', { announced: SILENT }, [], 'silent'],
   ['other clusters serve it', { announced: { ...SILENT, reason: 'clusterWithdrawn' } }, [], 'elsewhere'],
-  ['it keeps its address, and its request was refused', { condition: REFUSED }, null, 'refused'],
+  ['it keeps its address after a rejected request', { condition: REFUSED }, null, 'refused'],
   ['it has no address', { ips: [], condition: REFUSED }, null, 'pending'],
 ]
 for (const [name, holding, announcers, state] of HOLDINGS) {
-  test(`${name}: ${state}`, () => {
+  test(`buildServiceRow gives a Service the state ${state} if ${name}`, () => {
     const entry = { service: { key: 'default/web' }, held: { ...HELD, ...holding }, object: service('web') }
     const all = announcers && new Map([['default/web', announcers]])
     assert.equal(serviceRow(entry, all).state, state)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Makes the documents `status` and `doctor` of what the controller has in memory, and of what the API server says when asked. */
+/** Builds the `status` and `doctor` responses from the controller's caches and from on-demand API server reads. */
 
 import type { Snapshot } from '../../../advice/checks.ts'
 import { OTHER_LOAD_BALANCER } from '../../../advice/codes.ts'
@@ -54,23 +54,23 @@ import { createRemedyResolver } from './service-remedies.ts'
 export type StatusSources = Readonly<{
   view: ControllerView
   cluster: ClusterReader
-  /** Identity of the leader; null if there is none. */
+  /** Returns the identity of the current leader, or null if there is none. */
   leader(): string | null
-  /** Absent or null without webhooks. */
+  /** Returns the expiry and Secret of the webhook certificate. Absent or null without webhooks. */
   certificate?(): Snapshot['certificate']
   nowMs: number
-  /** The Service whose Pods are looked at in any case. */
+  /** A Service (`namespace/name`) whose Pods are checked with the highest priority. */
   focus?: string
 }>
 
-/** Everything that `metallb status` and the page show, and what `metallb explain` picks from. */
+/** Builds the cluster status that `metallb status` and the UI show, and on which `metallb explain` is based. */
 export async function statusOf(sources: StatusSources): Promise<StatusDocument> {
   const { overview, findings, checks, hasCluster } = await examined(sources, false)
   const unchecked = new Set(hasCluster ? checks.flatMap(({ unknown }) => unknown || []) : [])
   return { ...overview, findings, unchecked: [...unchecked] }
 }
 
-/** The same findings, with the checks that made them. */
+/** Builds the `metallb doctor` response: the current findings together with the checks that produced them. */
 export async function doctorOf(sources: StatusSources): Promise<Examination & Readonly<{ version: string }>> {
   const { overview, findings, checks } = await examined(sources, true)
   return { version: VERSION, findings, checks, remarks: remarksIn(overview.services) }
@@ -152,7 +152,10 @@ async function overviewOf(
   }
 }
 
-/** Conflicts about an address that the Service has: events outlive a Service, and a tenant may have made up others. */
+/**
+ * Returns only the conflicts about an address that the Service currently has. Events outlive a Service, and a tenant
+ * can forge them.
+ */
 function ownConflicts(conflicts: readonly ConflictRow[], services: readonly ServiceRow[]): readonly ConflictRow[] {
   const held = new Map(services.map(({ service, addresses }) => [service, addresses]))
   return conflicts.filter(({ service, address }) => held.get(service)?.includes(address))
@@ -169,7 +172,7 @@ function heldBackParts({ held, problems }: ControllerView['configuration']): rea
 
 type Announcers = ReadonlyMap<string, readonly AnnouncedBy[]> | null
 
-/** All nodes, those that cannot announce first. */
+/** Builds a status row for every node, with those that cannot announce first. */
 function nodeRows(
   { configuration: { model } }: ControllerView,
   {
@@ -209,7 +212,10 @@ function nodeRows(
   })
 }
 
-/** One pool. The leader counts in its ledger; the others read what it has written into the pool. */
+/**
+ * Builds the status row of a pool. The leader uses its allocation table; followers use the counters in the pool's
+ * status.
+ */
 function poolRow({ name, blocks, autoAssign, avoidBuggyIps }: Pool, view: ControllerView): PoolRow {
   const counted = view.counters().find((pool) => pool.name === name)
   const told = fieldsOf(view.statuses.get('IPAddressPool', name))
@@ -227,7 +233,7 @@ function poolRow({ name, blocks, autoAssign, avoidBuggyIps }: Pool, view: Contro
   }
 }
 
-/** Counters end at the largest int64, which then stands for all that is above it (ipam/ledger.ts). */
+/** Pool counters saturate at the int64 maximum, which stands for any larger value. */
 const MOST = Number(2n ** 63n - 1n)
 
 function fillOf(used: number, free: number): PoolFill | null {
@@ -235,7 +241,7 @@ function fillOf(used: number, free: number): PoolFill | null {
   return total === 0 ? null : { used, total: total >= MOST ? null : total }
 }
 
-/** All Services of type LoadBalancer. */
+/** Builds a status row for every Service of type LoadBalancer. */
 function serviceRows(view: ControllerView, announcers: Announcers): readonly ServiceRow[] {
   return [...view.services.values()].flatMap((entry) => {
     return entry.service.type === 'LoadBalancer' ? judgedRow(entry, view, announcers) : []
@@ -246,7 +252,10 @@ function troubleFirst(a: ServiceRow, b: ServiceRow): number {
   return SERVICE_STATES.indexOf(a.state) - SERVICE_STATES.indexOf(b.state) || compareTexts(a.service, b.service)
 }
 
-/** One Service with its worst trouble. A taken address harms other machines, so that comes first. */
+/**
+ * Builds the status row of a Service with its most severe problem. An address that another host uses comes first,
+ * because it harms that host.
+ */
 function judgedRow(entry: ServiceEntry, view: ControllerView, announcers: Announcers): ServiceRow {
   const row = serviceRow(entry, announcers)
   const flaw = row.state === 'pending' ? null : takenFlaw(entry.service, view.taken(), view.configuration.model)
@@ -262,7 +271,7 @@ function judgedRow(entry: ServiceEntry, view: ControllerView, announcers: Announ
     : row
 }
 
-/** One Service as its conditions describe it. */
+/** Builds the status row of a Service from its conditions and announcing nodes. */
 export function serviceRow(
   { service, held, object }: Pick<ServiceEntry, 'held' | 'object'> & Readonly<{ service: Pick<Service, 'key'> }>,
   announcers: Announcers,

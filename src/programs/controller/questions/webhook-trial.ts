@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds out whether the API server can call the webhooks. */
+/** Checks with a dry-run request whether the API server can call the admission webhooks. */
 import { type KubeApi, KubeFault } from '../../../kube/api.ts'
 import { COMMUNITIES, pathOf } from '../../../kube/resource.ts'
 import { listAt } from '../../../lib/unchecked.ts'
@@ -7,14 +7,14 @@ import { CONFIGURATION_NAME, TRIAL_NAME, WEBHOOK_CONFIGURATIONS } from '../webho
 
 const PATIENCE_MS = 3000
 const DENIED = 'denied the request'
-/** What comes before the reason in the words of the API server. */
+/** The text that precedes the cause in the API server's error message. */
 const BEFORE_REASON = 'failed to call webhook: '
 
 type Place = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string }>
 
 /**
- * Returns why the API server cannot call the webhooks; null if it can, or if no webhook is registered. Only a webhook
- * refuses this object, which is a trial and never stored. Throws KubeFault.
+ * Returns why the API server cannot call the webhooks, or null if it can or none is registered. It creates, as a dry
+ * run, an invalid Community that only a webhook denies. Throws KubeError.
  */
 export async function whyUncalled({ api, namespace }: Place): Promise<string | null> {
   const query = { fieldSelector: `metadata.name=${CONFIGURATION_NAME}` }

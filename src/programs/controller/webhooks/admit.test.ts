@@ -24,7 +24,7 @@ import { routeOf } from './routes.ts'
 
 type Operation = 'CREATE' | 'UPDATE' | 'DELETE'
 
-/** Lists the objects of a cluster in pages of two, and records the requests. */
+/** Creates a fake API server that lists the objects in pages of two and records the requests. */
 function clusterOf(objects: readonly KubeObject[], asked: string[] = []): KubeApi {
   return {
     async request({ path, query = {} }) {
@@ -48,7 +48,7 @@ type Call = Readonly<{
   isStranger?: true
 }>
 
-/** Returns the code and message of a refusal, the warnings, and the log lines. */
+/** Calls the admission webhook and returns the denial's codes and message, the warnings and the log output. */
 async function call({ objects, operation, object, asked = [], isStranger }: Call) {
   const lines: string[] = []
   const log = createLog('all', (line) => lines.push(line))
@@ -87,216 +87,297 @@ const OVERLAP = ['spec.addresses[0] poolOverlap']
 
 type Row = readonly [string, readonly KubeObject[], Operation, KubeObject, readonly string[]]
 
-/** [what is tried, existing objects, operation, object, `field code` of each cause of the refusal] */
+/**
+ * Each case has a name, the existing objects, the operation, the object, and the `field code` of each expected denial
+ * cause.
+ */
 const CASES: readonly Row[] = [
   // metallb.io/replaces
-  ['a pool replaces another', [pool('a', [A]), speaker(OURS)], 'CREATE', NEW_POOL, []],
-  ['the old pool comes after the new one', [NEW_POOL], 'CREATE', pool('a', [A]), []],
-  ['the annotation goes too early', [pool('a', [A]), NEW_POOL], 'UPDATE', pool('b', [A]), OVERLAP],
-  ['a peer replaces another', [peer('p'), ...NODES], 'CREATE', replacing(peer('q'), 'p'), []],
-  ['the old peer comes after the new one', [replacing(peer('q'), 'p')], 'CREATE', peer('p'), []],
+  ['admits a pool that replaces an overlapping one', [pool('a', [A]), speaker(OURS)], 'CREATE', NEW_POOL, []],
+  ['admits the replaced pool after its replacement', [NEW_POOL], 'CREATE', pool('a', [A]), []],
   [
-    'beside a speaker of MetalLB’s manifests',
+    'denies removing the replaces annotation while the pools overlap',
+    [pool('a', [A]), NEW_POOL],
+    'UPDATE',
+    pool('b', [A]),
+    OVERLAP,
+  ],
+  [
+    'admits a peer that replaces one with the same address',
+    [peer('p'), ...NODES],
+    'CREATE',
+    replacing(peer('q'), 'p'),
+    [],
+  ],
+  ['admits the replaced peer after its replacement', [replacing(peer('q'), 'p')], 'CREATE', peer('p'), []],
+  [
+    "denies a replacement while a speaker from MetalLB's manifests runs",
     [pool('a', [A]), speaker({ component: 'speaker' })],
     'CREATE',
     NEW_POOL,
     OVERLAP,
   ],
-  ['beside one that has ended', [pool('a', [A]), speaker({ component: 'speaker' }, 'Failed')], 'CREATE', NEW_POOL, []],
   [
-    'beside a speaker of MetalLB’s chart',
+    "admits a replacement if MetalLB's speaker Pod has terminated",
+    [pool('a', [A]), speaker({ component: 'speaker' }, 'Failed')],
+    'CREATE',
+    NEW_POOL,
+    [],
+  ],
+  [
+    "denies a replacement while a speaker from MetalLB's chart runs",
     [replacing(peer('q'), 'p'), ...NODES, speaker({ 'app.kubernetes.io/component': 'speaker' })],
     'CREATE',
     peer('p'),
     ['spec.peerAddress peersShareAddress'],
   ],
   // IPAddressPool
-  ['a first pool', [], 'CREATE', pool('a', [A]), []],
-  ['a pool beside another', [pool('a', [A])], 'CREATE', pool('b', [B]), []],
-  ['a pool over another', [pool('a', [A])], 'CREATE', pool('b', [A]), ['spec.addresses[0] poolOverlap']],
-  ['a pool over a later one', [pool('z', [A])], 'CREATE', pool('b', [A]), ['spec.addresses[0] poolOverlap']],
+  ['admits the first pool', [], 'CREATE', pool('a', [A]), []],
+  ['admits a pool that overlaps no other', [pool('a', [A])], 'CREATE', pool('b', [B]), []],
   [
-    'a pool grows into another',
+    'denies a pool that overlaps another',
+    [pool('a', [A])],
+    'CREATE',
+    pool('b', [A]),
+    ['spec.addresses[0] poolOverlap'],
+  ],
+  [
+    'denies a pool that overlaps one whose name sorts later',
+    [pool('z', [A])],
+    'CREATE',
+    pool('b', [A]),
+    ['spec.addresses[0] poolOverlap'],
+  ],
+  [
+    'denies growing a pool into another',
     [pool('a', [A]), pool('b', [B])],
     'UPDATE',
     pool('a', ['192.0.2.0/24']),
     ['spec.addresses[0] poolOverlap'],
   ],
-  ['a pool changes', [pool('a', [A]), pool('b', [B])], 'UPDATE', pool('a', ['192.0.2.0/29']), []],
-  ['a pool is not compared with itself', [pool('a', [A])], 'UPDATE', pool('a', [A], { autoAssign: false }), []],
-  ['a pool without addresses', [], 'CREATE', pool('a', []), ['spec.addresses noAddresses']],
+  ['admits shrinking a pool', [pool('a', [A]), pool('b', [B])], 'UPDATE', pool('a', ['192.0.2.0/29']), []],
   [
-    'a pool of nonsense',
+    'does not compare a pool with its previous version',
+    [pool('a', [A])],
+    'UPDATE',
+    pool('a', [A], { autoAssign: false }),
+    [],
+  ],
+  ['denies a pool without addresses', [], 'CREATE', pool('a', []), ['spec.addresses noAddresses']],
+  [
+    'denies a malformed address and a reversed range',
     [],
     'CREATE',
     pool('a', ['x', '192.0.2.9-192.0.2.1']),
     ['spec.addresses[0] invalidAddress', 'spec.addresses[1] reversedRange'],
   ],
   [
-    'a range from one family to the other',
+    'denies a range that mixes IP families',
     [],
     'CREATE',
     pool('a', ['192.0.2.1-2001:db8::1']),
     ['spec.addresses[0] mixedRange'],
   ],
-  ['a pool elsewhere', [], 'CREATE', elsewhere(pool('a', [A])), ['metadata.namespace wrongNamespace']],
-  ['a pool that was elsewhere already', [elsewhere(pool('a', [A]))], 'UPDATE', elsewhere(pool('a', ['x'])), []],
-  ['a pool in use goes', [pool('a', [A]), l2('l', { ipAddressPools: ['a'] })], 'DELETE', pool('a', [A]), []],
   [
-    'a pool shrinks under an aggregating advertisement',
+    'denies a pool in the wrong namespace',
+    [],
+    'CREATE',
+    elsewhere(pool('a', [A])),
+    ['metadata.namespace wrongNamespace'],
+  ],
+  [
+    'admits updating a pool that is already in the wrong namespace',
+    [elsewhere(pool('a', [A]))],
+    'UPDATE',
+    elsewhere(pool('a', ['x'])),
+    [],
+  ],
+  [
+    'admits deleting a pool that an advertisement uses',
+    [pool('a', [A]), l2('l', { ipAddressPools: ['a'] })],
+    'DELETE',
+    pool('a', [A]),
+    [],
+  ],
+  [
+    "admits shrinking a pool below an advertisement's aggregation length",
     [pool('a', ['192.0.2.0/24']), bgp('x', { aggregationLength: 24 })],
     'UPDATE',
     pool('a', [A]),
     [],
   ],
-  ['a pool beside others that overlap already', [pool('a', [A]), pool('b', [A])], 'CREATE', pool('c', [B]), []],
-  ['one of two that overlap is mended', [pool('a', [A]), pool('b', [A])], 'UPDATE', pool('b', [B]), []],
-  ['labels of a pool that never was right', [pool('a', ['x'])], 'UPDATE', pool('a', ['x'], {}, { l: 'v' }), []],
+  ['admits a pool although two others already overlap', [pool('a', [A]), pool('b', [A])], 'CREATE', pool('c', [B]), []],
+  ['admits fixing one of two overlapping pools', [pool('a', [A]), pool('b', [A])], 'UPDATE', pool('b', [B]), []],
+  ['admits a label change on an invalid pool', [pool('a', ['x'])], 'UPDATE', pool('a', ['x'], {}, { l: 'v' }), []],
   [
-    'addresses of the wrong type',
+    'denies addresses of the wrong type',
     [],
     'CREATE',
     metallb('IPAddressPool', 'a', { addresses: 'x' }),
     ['spec.addresses schema'],
   ],
   // L2Advertisement
-  ['an advertisement', [pool('a', [A])], 'CREATE', l2('l', { ipAddressPools: ['a'] }), []],
-  ['an advertisement of no pool', [], 'CREATE', l2('l', { ipAddressPools: ['a'] }), []],
+  ['admits an advertisement of an existing pool', [pool('a', [A])], 'CREATE', l2('l', { ipAddressPools: ['a'] }), []],
+  ['admits an advertisement of a missing pool', [], 'CREATE', l2('l', { ipAddressPools: ['a'] }), []],
   [
-    'a pool named twice',
+    'denies listing a pool twice',
     [],
     'CREATE',
     l2('l', { ipAddressPools: ['a', 'a'] }),
     ['spec.ipAddressPools[1] duplicateEntry'],
   ],
   [
-    'a bad selector',
+    'denies an invalid node selector',
     [],
     'CREATE',
     l2('l', { nodeSelectors: [{ matchLabels: { 'a b': 'c' } }] }),
     ['spec.nodeSelectors[0].matchLabels["a b"] invalidSelector'],
   ],
-  ['an L2Advertisement elsewhere', [], 'CREATE', elsewhere(l2('l')), ['metadata.namespace wrongNamespace']],
-  // BGPAdvertisement
-  ['a BGPAdvertisement', [pool('a', [A]), peer('p')], 'CREATE', bgp('x', { peers: ['p'] }), []],
   [
-    'an aggregation wider than the pool',
+    'denies an advertisement in the wrong namespace',
+    [],
+    'CREATE',
+    elsewhere(l2('l')),
+    ['metadata.namespace wrongNamespace'],
+  ],
+  // BGPAdvertisement
+  ['admits a valid advertisement', [pool('a', [A]), peer('p')], 'CREATE', bgp('x', { peers: ['p'] }), []],
+  [
+    'denies an aggregation that is wider than the pool',
     [pool('a', ['192.168.2.240-192.168.2.250'])],
     'CREATE',
     bgp('x', { aggregationLength: 24 }),
     ['spec.aggregationLength aggregationExceedsPool'],
   ],
   [
-    'another localPref for the same routes',
+    'denies a different localPref for the same routes',
     [pool('a', [A]), bgp('x', { localPref: 100 })],
     'CREATE',
     bgp('y', { localPref: 50 }),
     ['spec.localPref localPrefConflict'],
   ],
   [
-    'another localPref from other nodes',
+    'admits a different localPref on disjoint nodes',
     [...NODES, pool('a', [A]), bgp('x', { localPref: 100, ...n1 })],
     'CREATE',
     bgp('y', { localPref: 50, ...n2 }),
     [],
   ],
-  ['a community that is yet to come', [], 'CREATE', bgp('x', { communities: ['vip'] }), []],
+  ['admits a community alias that does not exist yet', [], 'CREATE', bgp('x', { communities: ['vip'] }), []],
   [
-    'a community that can be none',
+    'denies an invalid community value',
     [],
     'CREATE',
     bgp('x', { communities: ['65536:1'] }),
     ['spec.communities[0] invalidCommunity'],
   ],
   [
-    'prepending the peer',
+    "denies prepending the peer's ASN",
     [peer('p')],
     'CREATE',
     bgp('x', { asPrepend: { count: 2, asn: 64501 } }),
     ['spec.asPrepend.asn prependsPeerAsn'],
   ],
   [
-    'prepending a peer of other nodes',
+    'admits prepending the ASN of a peer on other nodes',
     [...NODES, peer('p', n1)],
     'CREATE',
     bgp('x', { asPrepend: { count: 2, asn: 64501 }, ...n2 }),
     [],
   ],
   [
-    'echo and IPv6 are for the reconcilers',
+    'leaves the check for BFD echo mode with IPv6 to the reconcilers',
     [pool('a', ['2001:db8::/64']), peer('p', { bfdProfile: 'e' }), profile('e', { echoMode: true })],
     'CREATE',
     bgp('x'),
     [],
   ],
-  ['a BGPAdvertisement elsewhere', [], 'CREATE', elsewhere(bgp('x')), ['metadata.namespace wrongNamespace']],
-  // BGPPeer
-  ['a peer', NODES, 'CREATE', peer('p'), []],
   [
-    'a peer of several ASNs on a node',
+    'denies an advertisement in the wrong namespace',
+    [],
+    'CREATE',
+    elsewhere(bgp('x')),
+    ['metadata.namespace wrongNamespace'],
+  ],
+  // BGPPeer
+  ['admits a valid peer', NODES, 'CREATE', peer('p'), []],
+  [
+    'admits peers with different local ASNs on one node',
     [...NODES, peer('p')],
     'CREATE',
     peer('q', { ...OTHER_PEER, myASN: 1, routerID: '192.0.2.1' }),
     [],
   ],
-  ['two peers, one address', [...NODES, peer('p')], 'CREATE', peer('q'), ['spec.peerAddress peersShareAddress']],
-  ['two peers, one address, two nodes', [...NODES, peer('p', n1)], 'CREATE', peer('q', n2), []],
   [
-    'two peers, one address, one node',
+    'denies two peers with the same address',
+    [...NODES, peer('p')],
+    'CREATE',
+    peer('q'),
+    ['spec.peerAddress peersShareAddress'],
+  ],
+  ['admits two peers with the same address on different nodes', [...NODES, peer('p', n1)], 'CREATE', peer('q', n2), []],
+  [
+    'denies two peers with the same address on the same node',
     [...NODES, peer('p', n1)],
     'CREATE',
     peer('q', n1),
     ['spec.peerAddress peersShareAddress'],
   ],
-  ['two peers, one address, two ports', [...NODES, peer('p')], 'CREATE', peer('q', { peerPort: 1179 }), []],
   [
-    'a peer moves to an address that is taken',
+    'admits two peers with the same address and different ports',
+    [...NODES, peer('p')],
+    'CREATE',
+    peer('q', { peerPort: 1179 }),
+    [],
+  ],
+  [
+    'denies changing a peer to the address of another',
     [...NODES, peer('p'), peer('q', OTHER_PEER)],
     'UPDATE',
     peer('q'),
     ['spec.peerAddress peersShareAddress'],
   ],
   [
-    'a profile and a Secret that are yet to come',
+    'admits references to a BFD profile and a Secret that do not exist yet',
     [],
     'CREATE',
     peer('p', { bfdProfile: 'x', passwordSecret: { name: 's' } }),
     [],
   ],
-  ['no ASN of ours', [], 'CREATE', peer('p', { myASN: 0 }), ['spec.myASN missingMyAsn']],
+  ['denies a missing myASN', [], 'CREATE', peer('p', { myASN: 0 }), ['spec.myASN missingMyAsn']],
   [
-    'both ASNs of theirs',
+    'denies setting both peerASN and dynamicASN',
     [],
     'CREATE',
     peer('p', { dynamicASN: 'external' }),
     ['spec.dynamicASN contradictingPeerAsn'],
   ],
-  ['hold time of a second', [], 'CREATE', peer('p', { holdTime: '1s' }), ['spec.holdTime invalidHoldTime']],
+  ['denies a hold time of 1 s', [], 'CREATE', peer('p', { holdTime: '1s' }), ['spec.holdTime invalidHoldTime']],
   [
-    'disableMP hides nothing',
+    'still validates a peer that sets disableMP',
     [],
     'CREATE',
     elsewhere(peer('p', { disableMP: true })),
     ['metadata.namespace wrongNamespace'],
   ],
   [
-    'a password twice',
+    'denies setting both password and passwordSecret',
     [],
     'CREATE',
     peer('p', { password: 'x', passwordSecret: { name: 's' } }),
     ['spec.password contradictingPassword'],
   ],
-  ['a v1beta1 peer', NODES, 'CREATE', { ...peer('p'), apiVersion: PEER_V1BETA1 }, []],
+  ['admits a v1beta1 peer', NODES, 'CREATE', { ...peer('p'), apiVersion: PEER_V1BETA1 }, []],
   [
-    'a v1beta1 peer at an address that is taken',
+    'denies a v1beta1 peer with the address of another',
     [...NODES, peer('p')],
     'CREATE',
     { ...peer('q'), apiVersion: PEER_V1BETA1 },
     ['spec.peerAddress peersShareAddress'],
   ],
-  ['a peer goes', [peer('p')], 'DELETE', peer('p'), []],
+  ['admits deleting a peer', [peer('p')], 'DELETE', peer('p'), []],
   [
-    'beside a peer that nobody could store today',
+    'admits a peer although existing peers violate the current schema',
     [
       peer('p', { nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Exists', values: null }] }] }),
       peer('r', { myASN: 'x' }),
@@ -306,29 +387,53 @@ const CASES: readonly Row[] = [
     [],
   ],
   // Community
-  ['a community', [], 'CREATE', community('c', { name: 'vip', value: '64512:100' }), []],
+  ['admits a valid community alias', [], 'CREATE', community('c', { name: 'vip', value: '64512:100' }), []],
   [
-    'an alias that is taken',
+    'denies a duplicate alias',
     [community('c', { name: 'vip', value: '64512:100' })],
     'CREATE',
     community('d', { name: 'vip', value: '64512:200' }),
     ['spec.communities[0].name duplicateCommunity'],
   ],
   [
-    'an alias for nonsense',
+    'denies an alias with an invalid value',
     [],
     'CREATE',
     community('c', { name: 'vip', value: '1:2:3' }),
     ['spec.communities[0].value invalidCommunity'],
   ],
-  ['a Community elsewhere', [], 'CREATE', elsewhere(community('c')), ['metadata.namespace wrongNamespace']],
-  // BFDProfile
-  ['a profile', [], 'CREATE', profile('fast', { receiveInterval: 100 }), []],
-  ['a profile out of range', [], 'CREATE', profile('fast', { receiveInterval: 1 }), ['spec.receiveInterval schema']],
-  ['a profile elsewhere', [], 'CREATE', elsewhere(profile('fast')), ['metadata.namespace wrongNamespace']],
-  ['an unused profile goes', [profile('fast'), peer('p', { bfdProfile: 'slow' })], 'DELETE', profile('fast'), []],
   [
-    'a profile in use goes',
+    'denies a Community in the wrong namespace',
+    [],
+    'CREATE',
+    elsewhere(community('c')),
+    ['metadata.namespace wrongNamespace'],
+  ],
+  // BFDProfile
+  ['admits a valid profile', [], 'CREATE', profile('fast', { receiveInterval: 100 }), []],
+  [
+    'denies a receiveInterval that is out of range',
+    [],
+    'CREATE',
+    profile('fast', { receiveInterval: 1 }),
+    ['spec.receiveInterval schema'],
+  ],
+  [
+    'denies a profile in the wrong namespace',
+    [],
+    'CREATE',
+    elsewhere(profile('fast')),
+    ['metadata.namespace wrongNamespace'],
+  ],
+  [
+    'admits deleting an unused profile',
+    [profile('fast'), peer('p', { bfdProfile: 'slow' })],
+    'DELETE',
+    profile('fast'),
+    [],
+  ],
+  [
+    'denies deleting a profile that a peer uses',
     [profile('fast'), peer('p', { bfdProfile: 'fast' })],
     'DELETE',
     profile('fast'),
@@ -336,7 +441,7 @@ const CASES: readonly Row[] = [
   ],
 ]
 for (const [name, objects, operation, object, expected] of CASES) {
-  test(`${operation} ${object.kind}: ${name}`, async () => {
+  test(`webhook for ${operation} ${object.kind} ${name}`, async () => {
     const { codes, message, log } = await call({ objects, operation, object })
     assert.deepEqual(codes, expected)
     const word = expected.length === 0 ? 'admitted' : 'refused'
@@ -347,7 +452,7 @@ for (const [name, objects, operation, object, expected] of CASES) {
 }
 
 for (const [name, objects, operation, object, expected] of CASES) {
-  test(`a stranger hears the same whatever there is: ${operation} ${object.kind}: ${name}`, async () => {
+  test(`webhook reveals nothing about other objects to an unauthenticated caller (case: ${operation} ${object.kind} ${name})`, async () => {
     const asked: string[] = []
     const own = objects.filter(({ kind, metadata }) => kind === object.kind && metadata.name === object.metadata.name)
     const heard = await call({ objects, operation, object, asked, isStranger: true })
@@ -355,50 +460,50 @@ for (const [name, objects, operation, object, expected] of CASES) {
     assert.deepEqual([asked, heard.log], [[], ''])
     assert.ok(
       heard.codes.every((code) => expected.includes(code)),
-      `${heard.codes.join()} is no mistake`,
+      `unexpected denial causes: ${heard.codes.join()}`,
     )
   })
 }
 
-/** [name, existing objects, operation, object, the whole message] */
+/** Each case has a name, the existing objects, the operation, the object, and the complete denial message. */
 const SENTENCES: readonly (readonly [string, readonly KubeObject[], Operation, KubeObject, string])[] = [
   [
-    'both pools',
+    'both overlapping pools',
     [pool('a', [A])],
     'CREATE',
     pool('b', [A]),
     'IPAddressPool b spec.addresses[0]: "192.0.2.0/28" of pool b overlaps "192.0.2.0/28" of pool a; every address may be in one pool only once; if b replaces a, give b the annotation metallb.io/replaces: a (poolOverlap)',
   ],
   [
-    'the way out for the new object, whichever name is later',
+    'the fix for the new object, whichever name sorts later',
     [peer('z')],
     'CREATE',
     peer('a'),
     'BGPPeer z spec.peerAddress: BGPPeer z leads to 192.0.2.254 port 179 from the same nodes, and so does BGPPeer a; keep one of them, or give them nodeSelectors that share no node; if a replaces z, give a the annotation metallb.io/replaces: z (peersShareAddress)',
   ],
   [
-    'MetalLB’s speakers',
+    "the nodes on which MetalLB's speakers still run",
     [pool('a', [A]), speaker({ component: 'speaker' })],
     'CREATE',
     NEW_POOL,
     `IPAddressPool b spec.addresses[0]: "192.0.2.0/28" of pool b overlaps "192.0.2.0/28" of pool a; every address may be in one pool only once; the annotation metallb.io/replaces does not help while MetalLB's speakers run (on n1) (poolOverlap)`,
   ],
   [
-    'two that replace each other',
+    'both pools that replace each other',
     [pool('a', [B]), NEW_POOL],
     'UPDATE',
     replacing(pool('a', [B]), 'b'),
     'IPAddressPool a metadata.annotations["metallb.io/replaces"]: IPAddressPools a and b replace each other; remove the annotation from the one that is to go (invalidReplaces); 1 more of the kind invalidReplaces',
   ],
   [
-    'profile and peer',
+    'the BFD profile and the peer that uses it',
     [profile('fast'), peer('p', { bfdProfile: 'fast' })],
     'DELETE',
     profile('fast'),
     'BFDProfile fast metadata.name: it cannot be deleted while BGPPeer p uses it (spec.bfdProfile); change that first (bfdProfileInUse)',
   ],
   [
-    'the first of several',
+    'the first of several problems and counts the rest',
     [],
     'CREATE',
     pool('a', ['x', 'y', '192.0.2.9-192.0.2.1']),
@@ -406,12 +511,12 @@ const SENTENCES: readonly (readonly [string, readonly KubeObject[], Operation, K
   ],
 ]
 for (const [name, objects, operation, object, sentence] of SENTENCES) {
-  test(`a refusal names ${name}`, async () => {
+  test(`webhook denial message names ${name}`, async () => {
     assert.equal((await call({ objects, operation, object })).message, sentence)
   })
 }
 
-test('warnings go to whoever wrote the object', async () => {
+test('webhook returns warnings to the client that wrote the object', async () => {
   const object = bgp('x', { localPref: 7, peers: ['p', 'lost'] })
   const { warnings } = await call({ objects: [peer('p')], operation: 'CREATE', object })
   assert.deepEqual(
@@ -424,7 +529,7 @@ test('warnings go to whoever wrote the object', async () => {
   ])
 })
 
-test('nodes are read only for what depends on them', async () => {
+test('webhook lists Nodes only when the decision depends on them', async () => {
   const asked: string[] = []
   await call({ objects: [...NODES, peer('p')], operation: 'CREATE', object: peer('q', OTHER_PEER), asked })
   assert.deepEqual(asked, ['bgppeers'])
@@ -433,7 +538,7 @@ test('nodes are read only for what depends on them', async () => {
   assert.deepEqual(asked, ['bgppeers', 'nodes', 'nodes'])
 })
 
-test('while the API server cannot be read nothing is decided', async () => {
+test('webhook fails the request instead of deciding when the API server is unavailable', async () => {
   const fault = new KubeFault({ code: 'unavailable', status: 0, retryAfterMs: null }, 'nobody answers')
   const api = { ...clusterOf([]), request: () => Promise.reject(fault) }
   const log = createLog('none')
@@ -444,7 +549,7 @@ test('while the API server cannot be read nothing is decided', async () => {
   await assert.rejects(asked, fault)
 })
 
-test('peers are converted both ways, and nothing else is', async () => {
+test('conversion webhook converts BGPPeers in both directions and rejects other kinds and versions', async () => {
   const context = { api: clusterOf([]), namespace: NAMESPACE, log: createLog('none'), losses: () => [] }
   const route = routeOf('/convert', false, context)
   assert.ok(route.review === 'conversion')

@@ -28,30 +28,41 @@ import { metallbSpeakerNodes } from '../../daemon/speaker-pods.ts'
 import type { Rule } from './rules.ts'
 
 type Context = Readonly<{
-  /** Null: a stranger may ask, who hears nothing about other objects, not even by the time that the answer takes. */
+  /**
+   * The API client, or null for an unauthenticated caller, who must learn nothing about other objects, not even from
+   * response timing.
+   */
   api: KubeApi | null
   namespace: string
   compute: Compute
 }>
 
-/** Maximum number of causes and of warnings: people read them, and the API server refuses long answers. */
+/**
+ * Maximum number of causes and of warnings in a response. Users read them, and the API server rejects long responses.
+ */
 const LISTED = 20
 
 const PASS: Judgement = { refusals: [], warnings: [], missing: [] }
 const DISABLE_MP = "disable mp is deprecated and has no effect since it's the default behavior now"
 
-/** Decides on one request by its rule. Throws KubeFault if the objects to compare with cannot be read. */
+/**
+ * Validates an admission request according to the rule for its kind. Throws KubeError if the related objects cannot be
+ * listed.
+ */
 export async function admit(rule: Rule, request: AdmissionRequest, context: Context): Promise<AdmissionVerdict> {
   const { operation, object, oldObject } = request
   if (operation === 'DELETE') return verdictOf(oldObject ? await judgeDeletion(rule, oldObject, context) : PASS, [])
   if (object === null || operation === 'CONNECT') return verdictOf(PASS, [])
   if (await context.compute(() => isUntouched(object, oldObject))) return verdictOf(PASS, [])
-  // An object where it does not count cannot be created. An existing one does no harm and can be changed.
+  // An object in the wrong namespace cannot be created, but an existing one is harmless and may be updated.
   if (operation === 'UPDATE' && object.metadata.namespace !== context.namespace) return verdictOf(PASS, [])
   return verdictOf(await judgeObject(rule, object, context), disablesMp(object) ? [DISABLE_MP] : [])
 }
 
-/** Changes of labels or finalizers and deletions always pass, even if the object itself is invalid. */
+/**
+ * Returns whether an update is admitted even if the object is invalid: it changes only labels or finalizers, or the
+ * object is being deleted.
+ */
 function isUntouched({ metadata, spec }: KubeObject, oldObject: KubeObject | null): boolean {
   if (oldObject === null) return false
   const isReplacing = metadata.annotations[REPLACES] !== oldObject.metadata.annotations[REPLACES]
@@ -59,8 +70,8 @@ function isUntouched({ metadata, spec }: KubeObject, oldObject: KubeObject | nul
 }
 
 /**
- * Nodes are many and large, and few objects depend on them. Without Nodes, all nodes count as shared by both objects,
- * so Nodes are read only if that assumption leads to a refusal.
+ * Validates an object against the related objects in the API server. Nodes are numerous and large, so validation first
+ * assumes that any two objects share all nodes, and lists Nodes only if that leads to a denial.
  */
 async function judgeObject(rule: Rule, object: KubeObject, { api, namespace, compute }: Context): Promise<Judgement> {
   if (api === null) return { ...PASS, refusals: (await compute(() => judge(object, [], { namespace }))).refusals }
@@ -82,7 +93,10 @@ async function judgeObject(rule: Rule, object: KubeObject, { api, namespace, com
   return await compute(() => judge(object, [...existing, ...nodes], scope))
 }
 
-/** Only such an object needs speakers that know the annotation metallb.io/replaces. */
+/**
+ * Returns whether the object replaces or is replaced by another one. Only then must all speakers support the annotation
+ * metallb.io/replaces.
+ */
 function replacesOrIsReplaced(object: KubeObject, existing: readonly KubeObject[]): boolean {
   const { kind, metadata } = object
   const names = replacedNames(object)
@@ -91,7 +105,7 @@ function replacesOrIsReplaced(object: KubeObject, existing: readonly KubeObject[
   })
 }
 
-/** What an object may name before it exists, by the code of the problem. */
+/** The resources that an object may reference before they exist, keyed by problem code. */
 const NAMED: ReadonlyMap<string, Resource> = new Map([
   ['unknownBfdProfile', BFD_PROFILES],
   ['unknownSecret', SECRETS],
@@ -101,8 +115,8 @@ const NAMED: ReadonlyMap<string, Resource> = new Map([
 type Judged = Readonly<{ object: KubeObject; existing: readonly KubeObject[]; scope: Scope; compute: Compute }>
 
 /**
- * What is wrong with the references of the object: these kinds are read only if it has some. None if they cannot be
- * read, because a warning is no reason to refuse the object.
+ * Lists the kinds that the object references and returns the problems with its references. Returns none if listing
+ * fails, because a warning is no reason to deny the object.
  */
 async function findMissing(
   unknown: readonly Problem[],
@@ -120,7 +134,10 @@ async function findMissing(
   }
 }
 
-/** Pools, advertisements and peers can be deleted while in use, but without its profile a session loses BFD. */
+/**
+ * Denies the deletion of a BFDProfile that a BGPPeer uses, because its sessions would lose BFD. Pools, advertisements
+ * and peers may be deleted while in use.
+ */
 async function judgeDeletion(rule: Rule, object: KubeObject, { api, namespace }: Context): Promise<Judgement> {
   const { kind, metadata } = object
   if (api === null || rule.resource.kind !== 'BFDProfile' || metadata.namespace !== namespace) return PASS
@@ -145,7 +162,10 @@ function verdictOf({ refusals, warnings, missing }: Judgement, more: readonly st
   return { refusal: refusalOf(refusals), warnings: [...more, ...holding, ...warnings.map(describe)].slice(0, LISTED) }
 }
 
-/** The message describes the first problem and counts the others; `causes` lists them. */
+/**
+ * Builds an admission denial, or returns null if there are no problems. The message describes the first problem and
+ * counts the rest; `causes` lists them.
+ */
 export function refusalOf(problems: readonly Problem[]): AdmissionRefusal | null {
   const [first, ...others] = problems
   if (!first) return null
@@ -155,35 +175,38 @@ export function refusalOf(problems: readonly Problem[]): AdmissionRefusal | null
   return { message: describe(first) + rest, causes }
 }
 
-/** The problem as kubectl shows it. */
+/** Formats a problem, with its code, as kubectl shows it in a denial or warning. */
 export function describe(problem: Problem): string {
   return `${sentenceOf(problem)} (${problem.code})`
 }
 
-/** Keeps an answer small, even for Nodes with hundreds of images each. */
+/** Page size for lists. It keeps responses small, even for Nodes with hundreds of images each. */
 const PAGE = 100
-/** Time limit for one request. */
+/** Timeout for one API request. */
 const TIMEOUT_MS = 4_000
-/** For all requests of one answer: the API server waits 10 s, and an error in time is better than silence. */
+/**
+ * Timeout for all API requests of one admission review. The API server waits 10 s, and a timely error is better than no
+ * response.
+ */
 const ANSWER_MS = 8_000
 
-/** The API server to read from, and the deadline on the monotonic clock. */
+/** An API client with the deadline of one admission review, on the monotonic clock. */
 type Asking = Readonly<{ api: KubeApi; untilMs: number }>
 
-/** Starts the time limit for one answer. */
+/** Creates a reader whose deadline for one admission review starts now. */
 export function askFor(api: KubeApi): Asking {
   return { api, untilMs: performance.now() + ANSWER_MS }
 }
 
 /**
- * Lists all objects of a resource as they are stored now; `namespace` '': in all. A
- * watch would be cheaper but slightly behind: if two objects
- * are applied one after the other, the second has to be compared with the first. Throws KubeFault.
+ * Lists all objects of a resource directly from the API server; `namespace` '' selects all namespaces. An informer
+ * cache would be cheaper but can lag, and an object must be compared with one that was applied just before it. Throws
+ * KubeError.
  */
 export async function listLive({ api, untilMs }: Asking, resource: Resource, namespace: string): Promise<KubeObject[]> {
   const trimmer = new Trimmer(resource)
   const path = pathOf(resource, namespace === '' ? {} : { namespace })
-  // Helm's releases are Secrets of 100 kB.
+  // Skip Helm releases, which are Secrets of about 100 kB each.
   const selector = resource === SECRETS ? { fieldSelector: 'type!=helm.sh/release.v1' } : {}
   const request = (): KubeRequest => {
     const timeoutMs = Math.max(1, Math.min(TIMEOUT_MS, untilMs - performance.now()))
@@ -195,22 +218,23 @@ export async function listLive({ api, untilMs }: Asking, resource: Resource, nam
 }
 
 type Judgement = Readonly<{
-  /** Reasons to refuse the object; if empty, it is accepted. */
+  /** Errors for which the object is denied; it is admitted if there are none. */
   refusals: readonly Problem[]
-  /** Warnings about the object itself. */
+  /** Warnings about the validated object. */
   warnings: readonly Problem[]
-  /** Its references to objects that are not among the existing ones. */
+  /** Problems about references to objects that are not among the existing ones. */
   missing: readonly Problem[]
 }>
 
 /**
- * Decides whether an object is valid beside the existing ones, by the same model that controller and speakers use.
+ * Validates an object together with the existing ones, using the same configuration model as the controller and the
+ * speakers.
  *
- * `existing` are the objects of the namespace, including the candidate's former version, if it has one. A candidate is
- * refused for its own errors, and for errors of other objects that it causes: the model reports a conflict on the
- * object whose name is later, whichever of the two is new. Errors that existed before do not count, or an invalid
- * configuration could not be repaired one object at a time. References to missing objects are accepted, as these may
- * still be created.
+ * `existing` holds the objects of the namespace, including the candidate's previous version, if any. The candidate is
+ * denied for errors in itself and for errors that it causes in other objects, because the model reports a conflict on
+ * the object whose name sorts later, whichever is new. Pre-existing errors are ignored, so that an invalid
+ * configuration can be repaired one object at a time. References to missing objects are admitted, because those may be
+ * created later.
  */
 export function judge(candidate: KubeObject, existing: readonly KubeObject[], scope: Scope): Judgement {
   const structure = validateStructure(candidate)
@@ -230,7 +254,10 @@ export function judge(candidate: KubeObject, existing: readonly KubeObject[], sc
   }
 }
 
-/** Reads the object as the API server would store it today; an older one may have accepted invalid fields. */
+/**
+ * Returns the object as the API server would store it today, or nothing if it is invalid. An older API server may have
+ * accepted invalid fields.
+ */
 function readableOf(object: KubeObject): readonly KubeObject[] {
   const structure = validateStructure(object)
   return structure.ok ? [structure.object] : []

@@ -20,7 +20,10 @@ const other = await renew(EMPTY, at(0))
 
 const keyInto = (file: string) => ['-newkey', 'rsa:2048', '-nodes', '-keyout', file]
 
-/** What MetalLB stores: an authority for ten years, and a certificate for one year that it signed. */
+/**
+ * Creates the Secret content that MetalLB stores: a CA valid for ten years, and a certificate valid for one year that
+ * it signed.
+ */
 function storedByMetallb(): StoredCertificate {
   const directory = mkdtempSync(join(tmpdir(), 'certificate-state-'))
   const run = (...args: string[]) => execFileSync('openssl', args, { cwd: directory, stdio: 'pipe' })
@@ -43,34 +46,34 @@ function storedByMetallb(): StoredCertificate {
 }
 const metallbs = storedByMetallb()
 
-/** [what the Secret holds, content, day, whether a certificate has to be made] */
+/** Each case has a description, the Secret's content, the current day, and whether renewal is expected. */
 const STATES: readonly (readonly [string, StoredCertificate, number, boolean])[] = [
-  ['nothing at all', EMPTY, 0, true],
-  ['what was just made', fresh, 0, false],
+  ['no data', EMPTY, 0, true],
+  ['a new certificate', fresh, 0, false],
   ['a certificate with 91 days left', fresh, 3650 - 91, false],
   ['a certificate with 89 days left', fresh, 3650 - 89, true],
   ['a certificate that has expired', fresh, 3651, true],
-  ['a certificate made in the future', fresh, -1, true],
+  ['a certificate that is not valid yet', fresh, -1, true],
   ['no certificate', { ...fresh, 'tls.crt': '' }, 0, true],
-  ['a certificate with another key', { ...fresh, 'tls.key': other['tls.key'] }, 0, true],
-  ['a certificate of an unknown authority', { ...fresh, 'ca.crt': other['ca.crt'] }, 0, true],
-  ['no authority', { ...fresh, 'ca.crt': '' }, 0, true],
+  ['a certificate with a mismatched key', { ...fresh, 'tls.key': other['tls.key'] }, 0, true],
+  ['a certificate from an unknown CA', { ...fresh, 'ca.crt': other['ca.crt'] }, 0, true],
+  ['no CA', { ...fresh, 'ca.crt': '' }, 0, true],
   ['nonsense', { 'ca.crt': 'x', 'ca.key': 'x', 'tls.crt': 'x', 'tls.key': 'y' }, 0, true],
-  ['what MetalLB made', metallbs, 1, false],
-  ['what MetalLB made, with 89 days left', metallbs, 365 - 89, true],
+  ['a certificate created by MetalLB', metallbs, 1, false],
+  ['a certificate created by MetalLB with 89 days left', metallbs, 365 - 89, true],
 ]
 for (const [name, stored, days, due] of STATES) {
-  test(`the Secret holds ${name}: a new certificate is ${due ? 'due' : 'not due'}`, () => {
+  test(`certificate renewal is ${due ? 'due' : 'not due'} if the Secret holds ${name}`, () => {
     assert.equal(isDue(stored, at(days)), due)
   })
 }
 
-test('another name of the Service needs another certificate', () => {
+test('needsRenewal is true if the certificate is for a different Service name', () => {
   assert.equal(isDue(fresh, at(0, 'other.metallb-system.svc')), true)
   assert.equal(usableOf(fresh, at(0, 'other.metallb-system.svc')), null)
 })
 
-test('callers trust the certificate before until it expires, because other controllers show it for a moment', async () => {
+test('a renewed CA bundle keeps the previous CA until it expires, because other replicas may still serve the old certificate', async () => {
   const day = 365 - 89
   const renewed = await renew(metallbs, at(day))
   assert.ok(bundleHas(bundleOf(renewed, at(day).nowMs), metallbs['ca.crt']))

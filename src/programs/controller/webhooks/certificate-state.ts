@@ -1,31 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the Secret of the webhooks holds, and whether a certificate has to be made. The keys are those of MetalLB, whose
- * certificate stays in use until it expires:
+ * Parses the webhook certificate Secret and decides whether a new certificate is needed. The keys are the same as
+ * MetalLB's, whose certificate stays in use until it expires:
  *
- *   ca.crt   authorities that callers trust: the certificate itself, then older ones that have not expired
- *   tls.crt  certificate of the server; tls.key and ca.key are its key
+ *   ca.crt   the CA bundle: the current self-signed certificate, then older ones that have not expired
+ *   tls.crt  the serving certificate; tls.key and ca.key both hold its private key
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 
 export const SECRET_KEYS = ['ca.crt', 'ca.key', 'tls.crt', 'tls.key'] as const
-/** PEM by key; '' if missing. */
+/** The PEM content of each key of the webhook certificate Secret; '' if the key is missing. */
 export type StoredCertificate = Readonly<Record<(typeof SECRET_KEYS)[number], string>>
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
-/** Certificates are renewed with this much time left, as in MetalLB. */
+/** Remaining validity at which a certificate is renewed, as in MetalLB. */
 export const REFRESH_MS = 90 * DAY_MS
-/** Certificates are valid from this long before they are made, because the clocks of a cluster differ. */
+/** Time by which a new certificate's notBefore is backdated, to tolerate clock skew in the cluster. */
 export const BACKDATED_MS = HOUR_MS
 
 export type Usable = Readonly<{
   identity: Readonly<{ cert: string; key: string }>
-  /** PEM of the authority that signed it. */
+  /** PEM of the CA that signed the serving certificate. */
   issuer: string
 }>
 
-/** Returns the certificate to show to callers that ask for `host`; null if there is none. */
+/**
+ * Returns the stored serving certificate if it is currently valid for `host`, matches its key and is signed by a stored
+ * CA. Returns null otherwise.
+ */
 export function usableOf(stored: StoredCertificate, { nowMs, host }: { nowMs: number; host: string }): Usable | null {
   const cert = readCertificate(stored['tls.crt'])
   const key = readKey(stored['tls.key'])
@@ -36,20 +39,20 @@ export function usableOf(stored: StoredCertificate, { nowMs, host }: { nowMs: nu
   return { identity: { cert: stored['tls.crt'], key: stored['tls.key'] }, issuer: issuer.toString() }
 }
 
-/** Whether a new certificate has to be made: the one before, or the authority that signed it, expires soon. */
+/** Returns whether a new certificate is needed, because the stored one is unusable or it or its CA expires soon. */
 export function isDue(stored: StoredCertificate, at: { nowMs: number; host: string }): boolean {
   const usable = usableOf(stored, at)
   return !usable || [usable.identity.cert, usable.issuer].some((pem) => isEnding(new X509Certificate(pem), at.nowMs))
 }
 
-/** PEM of all authorities that callers should trust now: those that have not expired. */
+/** Returns the PEM bundle of all stored CAs that are currently valid. */
 export function bundleOf(stored: StoredCertificate, nowMs: number): string {
   return authoritiesOf(stored, nowMs)
     .map((authority) => authority.toString())
     .join('')
 }
 
-/** Whether a bundle contains exactly this certificate. */
+/** Returns whether a PEM bundle contains the given certificate, ignoring whitespace. */
 export function bundleHas(bundle: string, certificate: string): boolean {
   return splitPem(bundle).some((pem) => normal(pem) === normal(certificate))
 }
@@ -75,7 +78,10 @@ function isEnding({ validToDate }: X509Certificate, nowMs: number): boolean {
   return validToDate.getTime() - nowMs < REFRESH_MS
 }
 
-/** Also returns null if the public key cannot be read: Node reads it only on access. */
+/**
+ * Parses a PEM certificate, or returns null if it is invalid. Accesses the public key, because Node.js parses it
+ * lazily.
+ */
 function readCertificate(pem: string): X509Certificate | null {
   try {
     const certificate = pem === '' ? null : new X509Certificate(pem)

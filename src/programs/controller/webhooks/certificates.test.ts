@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Cases that a real API server produces only now and then; test/cluster/ tests the rest against one. */
+/**
+ * Tests races that a real API server produces only occasionally. Integration tests cover the rest against a real one.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { until } from '../../../../lab/wait.ts'
@@ -14,7 +16,10 @@ import { Certificates } from './certificates.ts'
 const PLACE = { name: 'cert', namespace: 'metallb-system' }
 const DAY_MS = 86_400_000
 
-/** Has one Secret, which is empty at first. A watch reports each change before the writer gets its answer. */
+/**
+ * A fake API server with one initially empty Secret. Its watch delivers each change before the writer receives the
+ * response.
+ */
 class HastyApi implements KubeApi {
   writes = 0
   refusals = 0
@@ -58,7 +63,7 @@ class HastyApi implements KubeApi {
   close(): void {}
 }
 
-/** A clock whose days pass on request; the next check of the certificate is due then. */
+/** A clock whose days advance on request, which also fires the certificate's resync timer. */
 class Calendar implements Clock {
   #days = 0
   readonly #looks = new Set<() => void>()
@@ -102,24 +107,24 @@ function keeping(api: KubeApi, clock: Clock): Certificates {
   })
 }
 
-test('a certificate is renewed by one write also when the watch told of the last one before it was answered', async () => {
+test('CertRotator renews with a single write when the watch event of the previous write arrived before its response', async () => {
   const api = new HastyApi()
   const clock = new Calendar()
   const certificates = keeping(api, clock)
   await certificates.start()
   const isKept = (writes: number) => () => (api.writes + api.refusals >= writes && clock.isQuiet) || undefined
-  await until(isKept(1), () => 'no certificate is made', 20_000)
+  await until(isKept(1), () => 'no certificate was created', 20_000)
   clock.pass(3600)
   await until(
     () => api.writes + api.refusals > 1 || undefined,
-    () => 'it is not renewed',
+    () => 'the certificate was not renewed',
     20_000,
   )
   await certificates.stop()
   assert.deepEqual([api.writes, api.refusals], [2, 0])
 })
 
-/** There is one object, this Secret, and one event as soon as anybody watches. */
+/** Serves a list with the given Secret, and a watch that immediately delivers one event. */
 async function* changedAtOnce(
   { path, query, signal }: KubeRequest,
   secret: object,
@@ -134,7 +139,7 @@ async function* changedAtOnce(
   await new Promise((resolve) => signal?.addEventListener('abort', resolve))
 }
 
-/** Somebody deletes the Secret of a Helm release at once, as `helm rollback` to MetalLB 0.13 does. */
+/** A fake API server on which a Helm-managed Secret is deleted immediately, as by a `helm rollback` to MetalLB 0.13. */
 class DeletedSecret implements KubeApi {
   readonly #secret = {
     metadata: {
@@ -160,13 +165,13 @@ class DeletedSecret implements KubeApi {
   close(): void {}
 }
 
-test('a Secret that was deleted comes back with its labels, by which Helm knows what belongs to a release', async () => {
+test('CertRotator recreates a deleted Secret with its Helm ownership labels and annotations', async () => {
   const api = new DeletedSecret()
   const certificates = keeping(api, systemClock)
   await certificates.start()
   await until(
     () => api.created ?? undefined,
-    () => 'the Secret does not come back',
+    () => 'the Secret was not recreated',
     20_000,
   )
   await certificates.stop()
@@ -174,7 +179,7 @@ test('a Secret that was deleted comes back with its labels, by which Helm knows 
   assert.equal(textAt(api.created, 'metadata', 'annotations', 'meta.helm.sh/release-name'), 'metallb')
 })
 
-/** Somebody empties the Secret while a certificate is made beside the one in it. */
+/** A fake API server on which the Secret is emptied while its certificate is being renewed. */
 class EmptiedSecret implements KubeApi {
   readonly #data: object
   written: unknown = null
@@ -199,7 +204,7 @@ class EmptiedSecret implements KubeApi {
   close(): void {}
 }
 
-test('a key that somebody removes from the Secret does not come back by a write that was under way', async () => {
+test('CertRotator does not restore a removed private key through an in-flight write', async () => {
   const validity = { notBeforeMs: Date.now() - DAY_MS, notAfterMs: Date.now() + 80 * DAY_MS }
   const { cert, key } = await makeCertificate({ commonName: 'cert', dnsNames: [] }, validity)
   const removed = Buffer.from(key).toString('base64')

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Maintains the certificate of the webhooks: in a Secret that all replicas read, in the server, and its authority where
- * the API server looks for it, together with the secret path. Each check does what is missing, in this order. A check runs
- * after each change of one of the three objects, and every twelve hours.
+ * Rotates the webhook certificate. It is stored in a Secret that all replicas read, served by the webhook server, and
+ * its CA is injected into the webhook configuration and the BGPPeer CRD together with the secret URL path. A reconcile
+ * runs after every change to one of these three objects and every 12 hours, and performs the missing steps in this
+ * order:
  *
- *   Secret ──ends soon──► make a certificate, write it     the first replica wins (resourceVersion), the others read it
- *     └──usable──► caBundle of webhooks and CRD differs──► patch it
- *          └──► the server shows it
+ *   Secret ──expires soon──► create and write a certificate   (the first replica wins by resourceVersion)
+ *     └──usable──► caBundle of the webhooks or the CRD differs──► patch it
+ *          └──► serve the certificate
  */
 import { hasCode, type KubeApi, MERGE_PATCH, STRATEGIC_PATCH } from '../../../kube/api.ts'
 import { CUSTOM_RESOURCE_DEFINITIONS, pathOf, SECRETS } from '../../../kube/resource.ts'
@@ -29,14 +30,14 @@ import {
 import { CONFIGURATION_NAME, CRD_NAME, injectionOf, secretPathIn, trusts, WEBHOOK_CONFIGURATIONS } from './injection.ts'
 
 const LOOK_MS = 12 * 3_600_000
-/** The only key of the queue. */
+/** The only key in the work queue. */
 const CERTIFICATE = 'the webhooks'
-/** The same as MetalLB's, so that we own the fields that it wrote. */
+/** The same field manager as MetalLB's, so that this controller owns the fields that MetalLB wrote. */
 const FIELD_MANAGER = 'MetalLB'
 const EMPTY: StoredCertificate = { 'ca.crt': '', 'ca.key': '', 'tls.crt': '', 'tls.key': '' }
 
 const DAY_MS = 86_400_000
-/** As long as MetalLB's authority. */
+/** Validity of a new certificate, the same as that of MetalLB's CA. */
 const VALID_MS = 3650 * DAY_MS
 
 export type CertificatesOptions = Readonly<{
@@ -45,26 +46,30 @@ export type CertificatesOptions = Readonly<{
   random(): number
   log: Log
   namespace: string
-  /** '': somebody else keeps the certificate, and only the secret path is kept here. */
+  /**
+   * Name of the certificate Secret, or '' if the certificate is managed externally and only the secret path is
+   * maintained.
+   */
   secretName: string
-  /** Host name that the API server calls: SERVICE.NAMESPACE.svc */
+  /** The hostname that the API server calls: SERVICE.NAMESPACE.svc. */
   host: string
-  /** Called with the certificate to show from now on. */
+  /** Called with the certificate and key to serve from now on. */
   onIdentity(identity: Usable['identity']): void
-  /** Called with null if the API server trusts the certificate, else with a text that says what is missing. */
+  /** Called with null when the API server trusts the certificate, and otherwise with the reason why it does not. */
   onState(missing: string | null): void
-  /** Called with the path that only API servers and administrators know; null while there is none. */
+  /** Called with the secret URL path that only API servers and administrators know, or null while there is none. */
   onSecretPath(path: string | null): void
 }>
 
+/** Creates and renews the webhook serving certificate and injects its CA bundle. */
 export class Certificates {
   readonly #options: CertificatesOptions
   readonly #source: KubeSource
-  /** By kind. A missing kind does not exist in the cluster. */
+  /** The three watched objects, keyed by kind. An absent entry means that the object does not exist. */
   readonly #objects = new Map<string, KubeObject>()
   /**
-   * Labels and annotations of a Secret that was deleted. The next one gets them again: Helm refuses to install a release
-   * over an object without its own.
+   * Labels and annotations of the deleted Secret, restored when it is recreated. Helm refuses to install a release over
+   * an object that lacks them.
    */
   #marks: Pick<KubeObject['metadata'], 'labels' | 'annotations'> = { labels: {}, annotations: {} }
   #usable: Usable | null = null
@@ -81,7 +86,7 @@ export class Certificates {
       work: () => this.#look(),
       onFault: (_, fault) => {
         faults.say(fault)
-        // A certificate that is already shown and trusted stays in use.
+        // A certificate that is already served and trusted stays in use.
         options.onState(this.#missing() === null ? null : fault.message)
       },
       clock,
@@ -101,7 +106,10 @@ export class Certificates {
     })
   }
 
-  /** Resolves after the first check of the three objects, however long the API server is unavailable. */
+  /**
+   * Starts watching and schedules the first reconcile. Resolves once the three objects are listed, however long the API
+   * server is unavailable.
+   */
   async start(): Promise<void> {
     await this.#source.start({ onEvents: (events) => this.#take(events), onProblems: () => undefined })
     this.#queue.add(CERTIFICATE)
@@ -131,11 +139,11 @@ export class Certificates {
     this.#timer = clock.after(LOOK_MS, () => this.#queue.add(CERTIFICATE))
     try {
       if (secretName !== '') await this.#refreshSecret()
-      // Callers trust a certificate before they see it.
+      // Inject the CA first, so that API servers trust the certificate before it is served.
       await this.#inject().finally(() => this.#show())
       onState(this.#missing())
     } catch (thrown) {
-      // Another replica was faster. The watch delivers its result.
+      // Another replica won the race. The watch will deliver its result.
       if (!hasCode(thrown, 'conflict', 'alreadyExists')) throw thrown
     }
   }
@@ -154,8 +162,9 @@ export class Certificates {
   }
 
   /**
-   * `before`: the Secret that `stored` was made from, which may have changed since. Throws KubeFault, with code `conflict`
-   * or `alreadyExists` if another writer was first.
+   * Writes the certificate to the Secret. `before` is the Secret from which `stored` was derived, and supplies the
+   * resourceVersion precondition. Throws KubeError with code `conflict` or `alreadyExists` if another writer came
+   * first.
    */
   async #write(before: KubeObject | undefined, stored: StoredCertificate): Promise<void> {
     const { api, namespace, secretName } = this.#options
@@ -169,7 +178,8 @@ export class Certificates {
         ? { method: 'PATCH', path: pathOf(SECRETS, place), query, body: patch, contentType: MERGE_PATCH }
         : { method: 'POST', path: pathOf(SECRETS, { namespace }), query, body: fresh },
     )
-    // The watch delivers the same content with the version that the next write needs. If it already has, keep that one.
+    // The watch delivers the same content with the resourceVersion that the next write needs. Keep that version if it
+    // has already arrived.
     if (this.#objects.get(SECRETS.kind) !== before) return
     this.#objects.set(SECRETS.kind, {
       ...fresh,
@@ -221,12 +231,15 @@ export class Certificates {
   }
 }
 
-/** Returns the new content of the Secret. `host` is the name that the API server calls. */
+/**
+ * Creates a self-signed webhook certificate for `host` and returns the new Secret content, whose CA bundle keeps the
+ * previous valid CAs.
+ */
 export async function renew(
   stored: StoredCertificate,
   { nowMs, host }: { nowMs: number; host: string },
 ): Promise<StoredCertificate> {
-  // Loaded only when a certificate has to be made, about once in ten years.
+  // Imported lazily, because a certificate is created only about once in ten years.
   const { makeCertificate } = await import('../../../lib/certificate.ts')
   const validity = { notBeforeMs: nowMs - BACKDATED_MS, notAfterMs: nowMs + VALID_MS }
   const { cert, key } = await makeCertificate(
@@ -238,7 +251,7 @@ export async function renew(
 
 const named = (name: string) => `metadata.name=${name}`
 
-/** Most of a CRD is its schema, which is not needed here. */
+/** Reduces a CRD's spec to its conversion settings. Most of a CRD is its schema, which is not needed here. */
 function slim(object: KubeObject): KubeObject {
   const { spec } = object
   if (object.kind !== CUSTOM_RESOURCE_DEFINITIONS.kind || typeof spec !== 'object' || spec === null) return object

@@ -1,3 +1,3 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Codes of refusals that only the webhooks use; docs/errors.md explains them. */
+/** Denial codes that only the admission webhooks use. docs/errors.md explains them. */
 export const WEBHOOK_CODES = ['bfdProfileInUse'] as const

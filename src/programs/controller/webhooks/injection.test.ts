@@ -23,22 +23,38 @@ const crd = (strategy: string, caBundle?: string): KubeObject => ({
 })
 const clientConfig = { caBundle: base64(PEM) }
 
-/** [name, object, what else the patch contains if the bundle is PEM] */
+/** Each case has a name, the object, and the expected patch content apart from metadata when the bundle is PEM. */
 const PATCHES: readonly (readonly [string, KubeObject, object | null])[] = [
-  ['all have it', configuration(base64(PEM), base64(PEM)), null],
-  ['no webhooks', configuration(), null],
-  ['webhooks are no list', configurationOf('x'), null],
-  ['one lacks it', configuration(base64(PEM), undefined), { webhooks: [{ name: 'w1', clientConfig }] }],
-  ['one has another', configuration(base64(OTHER)), { webhooks: [{ name: 'w0', clientConfig }] }],
-  ['one has more', configuration(base64(PEM + OTHER)), { webhooks: [{ name: 'w0', clientConfig }] }],
-  ['a conversion lacks it', crd('Webhook'), { spec: { conversion: { webhook: { clientConfig } } } }],
-  ['a conversion has it', crd('Webhook', base64(PEM)), null],
-  ['no conversion by webhook', crd('None'), null],
+  ['returns null if all webhooks have the bundle', configuration(base64(PEM), base64(PEM)), null],
+  ['returns null if there are no webhooks', configuration(), null],
+  ['returns null if the webhooks field is not a list', configurationOf('x'), null],
+  [
+    'patches a webhook without a bundle',
+    configuration(base64(PEM), undefined),
+    { webhooks: [{ name: 'w1', clientConfig }] },
+  ],
+  [
+    'patches a webhook with a different bundle',
+    configuration(base64(OTHER)),
+    { webhooks: [{ name: 'w0', clientConfig }] },
+  ],
+  [
+    'patches a webhook whose bundle has an extra CA',
+    configuration(base64(PEM + OTHER)),
+    { webhooks: [{ name: 'w0', clientConfig }] },
+  ],
+  [
+    'patches a conversion webhook without a bundle',
+    crd('Webhook'),
+    { spec: { conversion: { webhook: { clientConfig } } } },
+  ],
+  ['returns null if the conversion webhook has the bundle', crd('Webhook', base64(PEM)), null],
+  ['returns null for a CRD without webhook conversion', crd('None'), null],
 ]
 for (const [name, object, content] of PATCHES) {
-  test(`injection: ${name}`, () => {
+  test(`buildCaInjectionPatch ${name}`, () => {
     assert.deepEqual(injectionOf(object, PEM), content && { metadata: { resourceVersion: '7' }, ...content })
-    assert.equal(injectionOf(object, ''), null, 'somebody else sets the bundles')
+    assert.equal(injectionOf(object, ''), null, 'externally managed bundles must not be patched')
   })
 }
 
@@ -48,7 +64,7 @@ const comparison = (caBundle: string, path?: string): KubeObject => {
 const pathIn = (patch: object | null) => textAt(listAt(patch, 'webhooks')[0], 'clientConfig', 'service', 'path') || null
 const SECRET = `/${'0a'.repeat(16)}`
 
-test('the secret path comes with a new bundle, is another one each time, and is kept if it can be no guess', () => {
+test('buildCaInjectionPatch sets a new random secret path with a new bundle or for a guessable path, and keeps it otherwise', () => {
   assert.deepEqual([secretPathIn(comparison('', SECRET)), secretPathIn(configuration(''))], [SECRET, null])
   assert.equal(injectionOf(comparison(base64(PEM), SECRET), PEM), null)
   const made = [
@@ -65,16 +81,16 @@ test('the secret path comes with a new bundle, is another one each time, and is 
   assert.equal(fieldAt(listAt(made.at(-1), 'webhooks')[0], 'clientConfig', 'caBundle'), undefined)
 })
 
-/** [name, object, whether callers trust PEM] */
+/** Each case has a name, the object, and whether all its bundles contain PEM. */
 const TRUST: readonly (readonly [string, KubeObject, boolean])[] = [
-  ['all have it', configuration(base64(PEM), base64(OTHER + PEM)), true],
-  ['one lacks it', configuration(base64(PEM), base64(OTHER)), false],
-  ['one has nothing', configuration(undefined), false],
-  ['other line ends', configuration(base64(PEM.replaceAll('\n', '\r\n'))), true],
-  ['nobody calls', configuration(), true],
-  ['a conversion lacks it', crd('Webhook'), false],
-  ['no conversion by webhook', crd('None'), true],
+  ['is true if every bundle contains the CA', configuration(base64(PEM), base64(OTHER + PEM)), true],
+  ['is false if one bundle has only another CA', configuration(base64(PEM), base64(OTHER)), false],
+  ['is false if a webhook has no bundle', configuration(undefined), false],
+  ['ignores line endings', configuration(base64(PEM.replaceAll('\n', '\r\n'))), true],
+  ['is true if there are no webhooks', configuration(), true],
+  ['is false if the conversion webhook has no bundle', crd('Webhook'), false],
+  ['is true for a CRD without webhook conversion', crd('None'), true],
 ]
 for (const [name, object, expected] of TRUST) {
-  test(`trust: ${name}`, () => assert.equal(trusts(object, PEM), expected))
+  test(`hasCaInAllBundles ${name}`, () => assert.equal(trusts(object, PEM), expected))
 }

@@ -5,19 +5,19 @@ import type { KubeApi, KubeRequest } from '../../../kube/api.ts'
 import { NODES } from '../../../kube/resource.ts'
 import { askFor, listLive } from './admit.ts'
 
-/** Returns three empty pages. */
+/** Creates a fake API server that returns three empty list pages and records the requests. */
 function pages(asked: KubeRequest[]): KubeApi {
   return {
     request: async (request) => {
       asked.push(request)
       return { metadata: asked.length < 3 ? { continue: String(asked.length) } : {}, items: [] }
     },
-    stream: () => assert.fail('nothing is streamed'),
+    stream: () => assert.fail('unexpected streaming request'),
     close: () => {},
   }
 }
 
-test('all requests for one answer are over before the API server gives up waiting for it', async () => {
+test("listUncached limits each request's timeout so that an admission review ends before the API server's deadline", async () => {
   for (const [leftMs, mostMs] of [
     [60_000, 4000],
     [1000, 1000],

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Anyone may send any text in any field. The time to check it must stay in proportion to its length. */
+/**
+ * Guards against ReDoS. Any client can send any string in any field, so validation time must be linear in its length.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { NAMESPACE } from '../../../../test/model/objects.ts'
@@ -9,7 +11,10 @@ import { judge } from './admit.ts'
 import { RULES } from './rules.ts'
 
 const LENGTH = 50_000
-/** Reading takes some ms per million characters; trying all ways to split a text takes minutes. */
+/**
+ * CPU limit per object. Linear parsing takes a few milliseconds per million characters, while catastrophic backtracking
+ * takes minutes.
+ */
 const MOST_MS = 250
 const TEXTS = [
   '1',
@@ -35,7 +40,9 @@ const TEXTS = [
   return [text, `1${text}!`]
 })
 
-/** Yields, for each string in the schema, a function that puts a text there and returns the whole value. */
+/**
+ * Yields, for each string field in the schema, a function that builds a whole value with the given text in that field.
+ */
 function* placesIn(schema: Structural): Generator<(text: string) => unknown> {
   if (schema.type === 'string') yield (text) => text
   for (const place of schema.items ? placesIn(schema.items) : []) yield (text) => [place(text)]
@@ -48,14 +55,14 @@ function* placesIn(schema: Structural): Generator<(text: string) => unknown> {
   }
 }
 
-/** Fields that each kind needs before the others are read. */
+/** The fields that each kind requires before its other fields are validated. */
 const NEEDED: Readonly<Record<string, object>> = {
   IPAddressPool: { addresses: ['192.0.2.0/24'] },
   BGPPeer: { myASN: 64500, peerASN: 64501, peerAddress: '192.0.2.1' },
 }
 
 for (const { resource } of RULES) {
-  test(`long texts in ${resource.kind}`, () => {
+  test(`validateCandidate handles very long strings in every field of ${resource.kind} within the CPU limit`, () => {
     const { group, kind, version } = resource
     const spec = CRD_SCHEMAS[group]?.[kind]?.[version]?.properties?.['spec']
     assert.ok(spec)

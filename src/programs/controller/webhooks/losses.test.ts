@@ -29,14 +29,14 @@ const CASES: [name: string, beside: KubeObject[], old: KubeObject, fresh: KubeOb
       /^2 Services lose their addresses with IPAddressPool lan: shop.db and shop.web$/,
     ],
     [
-      'a pool is renamed, and the advertisement has only the old name',
+      'a pool is renamed and the advertisement lists only the old name',
       [replacing(pool('office', ['192.0.2.0/28']), 'lan'), l2('a', { ipAddressPools: ['lan'] })],
       LAN,
       null,
       /^2 Services lose their last advertisement with IPAddressPool lan: shop.db and shop.web; name pool office in an/,
     ],
     [
-      'a pool is renamed, and stays advertised',
+      'a pool is renamed and stays advertised',
       [replacing(pool('office', ['192.0.2.0/28']), 'lan'), ALL],
       LAN,
       null,
@@ -44,7 +44,7 @@ const CASES: [name: string, beside: KubeObject[], old: KubeObject, fresh: KubeOb
     ],
     ['an unused pool is deleted', [LAN], pool('b', ['198.51.100.0/28']), null, null],
     [
-      'a pool shrinks',
+      'a pool shrinks by an address in use',
       [],
       LAN,
       SMALL,
@@ -52,7 +52,7 @@ const CASES: [name: string, beside: KubeObject[], old: KubeObject, fresh: KubeOb
     ],
     ['a pool shrinks by free addresses', [], LAN, pool('lan', ['192.0.2.1-192.0.2.9']), null],
     [
-      'a pool shrinks by what another one has taken over',
+      'a pool shrinks by a range that another pool has taken over',
       [replacing(pool('b', ['192.0.2.8/29']), 'lan')],
       LAN,
       SMALL,
@@ -65,34 +65,40 @@ const CASES: [name: string, beside: KubeObject[], old: KubeObject, fresh: KubeOb
       null,
       /^2 Services lose their last advertisement with L2Advertisement all: /,
     ],
-    ['the last one for BGP is deleted', [LAN], bgp('all'), null, /^2 Services .* with BGPAdvertisement all: /],
-    ['BGP goes on', [LAN, bgp('b')], ALL, null, null],
+    ['the last BGPAdvertisement is deleted', [LAN], bgp('all'), null, /^2 Services .* with BGPAdvertisement all: /],
+    ['an L2Advertisement is deleted and a BGPAdvertisement remains', [LAN, bgp('b')], ALL, null, null],
     [
-      'the other advertisement is for one Service',
+      'the remaining advertisement selects only one Service',
       [LAN, l2('b', ONLY_DB)],
       ALL,
       null,
       /^1 Service .*: shop.web; create/,
     ],
     [
-      'an advertisement names another pool',
+      'an advertisement is changed to another pool',
       [LAN],
       ALL,
       l2('all', { ipAddressPools: ['b'] }),
       /^2 Services .* this change of/,
     ],
     [
-      'it selects no node any more',
+      'an advertisement no longer selects any node',
       [LAN],
       ALL,
       l2('all', { nodeSelectors: [{ matchLabels: { a: 'b' } }] }),
       /^2 Services/,
     ],
     ['an unused advertisement is deleted', [LAN], l2('b', { ipAddressPools: ['b'] }), null, null],
-    ['a pool in another namespace', [LAN], { ...LAN, metadata: { ...LAN.metadata, namespace: 'default' } }, null, null],
+    [
+      'a pool in another namespace is deleted',
+      [LAN],
+      { ...LAN, metadata: { ...LAN.metadata, namespace: 'default' } },
+      null,
+      null,
+    ],
   ]
 for (const [name, beside, old, fresh, warning] of CASES) {
-  test(`${name}: ${warning ? 'a' : 'no'} warning`, () => {
+  test(`buildImpactWarnings returns ${warning ? 'a' : 'no'} warning when ${name}`, () => {
     const said = lossesBy({ old, fresh }, { objects: [node('n'), ...beside, old], namespace: NAMESPACE, services })
     assert.match(said.join(), warning ?? /^$/)
   })

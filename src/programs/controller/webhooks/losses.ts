@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What running Services lose by a change of a pool or an advertisement. Nothing forbids it, but its author is warned. */
+/**
+ * Warns about what running Services would lose through a change to a pool or an advertisement. The change is still
+ * admitted.
+ */
 import { parseIp } from '../../../lib/ip.ts'
 import { type KubeObject, keyOfObject } from '../../../lib/object.ts'
 import { annotation } from '../../../model/annotations.ts'
@@ -10,19 +13,22 @@ import { matchesAny } from '../../../model/selector.ts'
 import type { Service } from '../../../model/service.ts'
 import { list } from '../../../model/wording.ts'
 
-/** `objects` are those of the configuration. */
+/** The configuration objects and running Services against which the impact of a change is evaluated. */
 export type RunningCluster = Readonly<{
   objects: readonly KubeObject[]
   namespace: string
   services: Iterable<Service>
 }>
 
-/** `old` is replaced by `fresh`, or deleted if that is null. */
+/** A change to a configuration object: `old` is replaced by `updated`, or deleted if that is null. */
 export type ObjectChange = Readonly<{ old: KubeObject; fresh: KubeObject | null }>
 
 const ADVERTISEMENTS = new Set(['L2Advertisement', 'BGPAdvertisement'])
 
-/** The warnings about the Services that lose their address or their last advertisement; none if no Service does. */
+/**
+ * Returns admission warnings that list the Services that would lose their address or their last advertisement through a
+ * change.
+ */
 export function lossesBy({ old, fresh }: ObjectChange, { objects, namespace, services }: RunningCluster): string[] {
   const { kind, metadata } = old
   const isPool = kind === 'IPAddressPool'

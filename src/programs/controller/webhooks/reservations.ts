@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Judges an AddressReservation. Its pool may still be created, so what is wrong beside other objects is only a warning. */
+/**
+ * Admission validation of AddressReservations. Conflicts with other objects are only warnings, because the pool may
+ * still be created.
+ */
 import { bookReservations } from '../../../advice/warnings/reservations.ts'
 import { Ledger } from '../../../ipam/ledger.ts'
 import type { AdmissionVerdict } from '../../../kube/admission-review.ts'
@@ -8,7 +11,7 @@ import { reservationProblems } from '../../../model/reservation.ts'
 import type { ControllerView } from '../controller.ts'
 import { describe, refusalOf } from './admit.ts'
 
-/** The verdict on a new or changed object, by what the controller has in memory. */
+/** Returns the admission decision for a new or updated AddressReservation, based on the controller's caches. */
 export function judgeReservation(
   object: KubeObject,
   { configuration, promises }: Pick<ControllerView, 'configuration' | 'promises'>,

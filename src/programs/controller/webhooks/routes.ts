@@ -32,8 +32,8 @@ type Context = Readonly<{
 }>
 
 /**
- * Returns the handler of a path. `isSecret`: only an API server knows the path, and hears there how an object stands to
- * others. Any other path, such as those of MetalLB, only says whether the object is valid by itself.
+ * Returns the webhook handler for a URL path. On the secret path, which only API servers know, objects are validated
+ * against other objects. Any other path, including MetalLB's, validates an object only in isolation.
  */
 export function routeOf(path: string, isSecret: boolean, context: Context): WebhookRoute {
   if (path === '/convert') return { review: 'conversion', decide: convert }
@@ -57,13 +57,16 @@ export function routeOf(path: string, isSecret: boolean, context: Context): Webh
   return { review: 'admission', decide }
 }
 
-/** Never refuses a Service. The API server only asks about Services that have an annotation which nothing reads. */
+/**
+ * Returns warnings about unknown annotations and never denies a Service. The API server calls this only for Services
+ * that have such an annotation.
+ */
 async function warnOfAnnotations({ metadata }: KubeObject, compute: Compute): Promise<AdmissionVerdict> {
   const unknown = await compute(() => unknownAnnotations(metadata, WARNED))
   return { refusal: null, warnings: unknown.map(({ message }) => message) }
 }
 
-/** A pool may contain addresses that something else has, but its author hears which. */
+/** Returns warnings for the addresses of a pool that something else uses. The pool is still admitted. */
 async function warningsOfOverlap(
   { object }: AdmissionRequest,
   { namespace, occupied }: Context,
@@ -83,10 +86,10 @@ function warningsOfLoss({ object, oldObject }: AdmissionRequest, context: Contex
   return context.losses({ old: old.object, fresh: fresh?.object ?? null })
 }
 
-/** Maximum number of warnings: more of them have the same cause. */
+/** Maximum number of warnings of one kind; further ones usually have the same cause. */
 const WARNED = 10
 
-/** Converts BGPPeers between the two versions. */
+/** Converts BGPPeers between v1beta1 and v1beta2. */
 function convert({ desiredApiVersion, objects }: ConversionRequest): Conversion {
   const version = VERSIONS.find((known) => known === desiredApiVersion)
   if (version === undefined) {
@@ -106,11 +109,15 @@ const VERSIONS = [PEER_V1BETA1, PEER_V1BETA2] as const
 
 type Decided = Readonly<{ rule: Rule; request: AdmissionRequest; verdict: AdmissionVerdict }>
 
-/** Logs each decision on BGP objects, as users look for them; of other objects, refusals (the rest at debug). */
+/**
+ * Logs an admission decision. Denials and all decisions on BGP objects are logged, because users search for them; the
+ * rest only at debug level.
+ */
 function report(log: Log, { rule, request, verdict }: Decided): void {
   const { object, oldObject, operation } = request
   const { name = '', namespace = '' } = (object ?? oldObject)?.metadata ?? {}
-  if (name === TRIAL_NAME && rule.resource.kind === 'Community') return // every ten seconds while somebody watches the page
+  // The webhook probe runs every 10 s while the UI is open.
+  if (name === TRIAL_NAME && rule.resource.kind === 'Community') return
   const what = { object: `${rule.resource.kind}/${namespace}/${name}`, details: { operation } }
   const subject = rule.isBgp ? 'bgp object' : 'object'
   if (verdict.refusal) log.warn(`${subject} refused`, { ...what, error: verdict.refusal.message })

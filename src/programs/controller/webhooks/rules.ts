@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What an object of each kind is compared with. */
+/** Defines the other kinds against which the admission webhook validates each kind. */
 import {
   BFD_PROFILES,
   BGP_ADVERTISEMENTS,
@@ -12,18 +12,19 @@ import {
 
 export type Rule = Readonly<{
   resource: Resource
-  /** Other kinds that an object is compared with. */
+  /** The other resources against which an object is validated. */
   beside?: readonly Resource[]
-  /** Codes of conflicts that require a shared node, so Nodes are read before such a refusal. */
+  /** Codes of conflicts that require a shared node. Nodes are listed before denying an object for one of them. */
   perNode?: readonly string[]
-  /** Whether log messages call it a `bgp object`. */
+  /** Whether log messages refer to the object as a `bgp object`. */
   isBgp?: true
 }>
 
 /**
- * As in MetalLB, an object is compared with the objects that it refers to, not with those that refer to it: a pool may
- * shrink although advertisements use it, and then controller and speakers report that. BGPAdvertisements are also
- * compared with peers, for `asPrepend`, which MetalLB does not have.
+ * The validation rule of each kind. As in MetalLB, an object is validated against the objects that it references, not
+ * those that reference it: a pool may shrink although advertisements use it, and the controller and speakers then
+ * report the error. BGPAdvertisements are also validated against peers because of `asPrepend`, which MetalLB does not
+ * have.
  */
 export const RULES: readonly Rule[] = [
   { resource: IP_ADDRESS_POOLS },

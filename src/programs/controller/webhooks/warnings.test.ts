@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Admission warnings: the object is accepted, and its author hears what comes of it. */
+/** Tests admission warnings, with which an object is admitted and its author is informed of the consequences. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bgp, NAMESPACE, peer, profile } from '../../../../test/model/objects.ts'
@@ -9,7 +9,10 @@ import { routeOf } from './routes.ts'
 
 const PLURALS: Readonly<Record<string, string>> = { BFDProfile: 'bfdprofiles', Secret: 'secrets' }
 
-/** What the API server hears of a cluster with these objects; `asked` gets the resources that are listed for it. */
+/**
+ * Creates the authenticated webhook route for a cluster with these objects. `requests` records the resources that it
+ * lists.
+ */
 function comparedWith(objects: readonly KubeObject[], asked: string[] = []) {
   const api = {
     async request({ path }: Readonly<{ path: string }>) {
@@ -38,15 +41,21 @@ const MISSING: [
   code: string | null,
   asked: string,
 ][] = [
-  ['a BFD profile', [], peer('p', { bfdProfile: 'fast' }), 'unknownBfdProfile', 'bfdprofiles'],
-  ['a BFD profile that exists', [profile('fast')], peer('p', { bfdProfile: 'fast' }), null, 'bfdprofiles'],
-  ['a Secret', [], peer('p', { passwordSecret: { name: 's' } }), 'unknownSecret', 'secrets'],
-  ['a Secret that exists', [secret], peer('p', { passwordSecret: { name: 's' } }), null, 'secrets'],
-  ['a key of a Secret', [secret], peer('p', { passwordSecret: { name: 's', key: 'x' } }), 'invalidSecret', 'secrets'],
-  ['a community', [], bgp('x', { communities: ['red'] }), 'unknownCommunity', 'communities'],
+  ['a missing BFD profile', [], peer('p', { bfdProfile: 'fast' }), 'unknownBfdProfile', 'bfdprofiles'],
+  ['an existing BFD profile', [profile('fast')], peer('p', { bfdProfile: 'fast' }), null, 'bfdprofiles'],
+  ['a missing Secret', [], peer('p', { passwordSecret: { name: 's' } }), 'unknownSecret', 'secrets'],
+  ['an existing Secret', [secret], peer('p', { passwordSecret: { name: 's' } }), null, 'secrets'],
+  [
+    'a missing key of a Secret',
+    [secret],
+    peer('p', { passwordSecret: { name: 's', key: 'x' } }),
+    'invalidSecret',
+    'secrets',
+  ],
+  ['a missing community alias', [], bgp('x', { communities: ['red'] }), 'unknownCommunity', 'communities'],
 ]
 for (const [name, objects, object, code, last] of MISSING) {
-  test(`an object that names ${name} is accepted, with a warning if it holds something back`, async () => {
+  test(`webhook admits an object that references ${name}, and warns only if the reference is unresolved`, async () => {
     const asked: string[] = []
     const route = comparedWith(objects, asked)
     const request = { uid: 'u', operation: 'CREATE', object, oldObject: null } as const

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Uses certificates of an external authority. test/cluster/ tests our own against a real API server. */
+/**
+ * These tests use externally managed certificates. Integration tests cover self-managed ones against a real API server.
+ */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -27,7 +29,7 @@ async function writeCertificate(): Promise<void> {
 }
 
 const nobody: KubeApi = {
-  request: () => Promise.reject(new Error('nobody is asked')),
+  request: () => Promise.reject(new Error('unexpected API request')),
   async *stream() {},
   close() {},
 }
@@ -46,7 +48,7 @@ async function serialOf(port: number): Promise<string> {
   return serialNumber
 }
 
-test('without a certificate in the directory they are not ready, and say why, until there is one', async () => {
+test('webhook server reports why it is not ready until the certificate directory has a certificate', async () => {
   const readiness = new Readiness()
   const webhooks = await startWebhooks(optionsOf(readiness))
   assert.deepEqual([webhooks.ready(), webhooks.expiresAtMs()], [false, null])
@@ -60,7 +62,7 @@ test('without a certificate in the directory they are not ready, and say why, un
   await webhooks.close()
 })
 
-test('a certificate from a directory is shown at once, and a new one when it comes', async () => {
+test('webhook server serves the certificate from a directory immediately and reloads it on change', async () => {
   await writeCertificate()
   const readiness = new Readiness()
   const webhooks = await startWebhooks(optionsOf(readiness))
@@ -76,7 +78,7 @@ test('a certificate from a directory is shown at once, and a new one when it com
   await webhooks.close()
 })
 
-test('a port that somebody else has is a fault that names it', async () => {
+test('startWebhooks throws an OperationalError that names the port if it is in use', async () => {
   const first = await startWebhooks(optionsOf(new Readiness()))
   await assert.rejects(startWebhooks(optionsOf(new Readiness(), first.port)), (thrown) => {
     return thrown instanceof Fault && thrown.message.includes(String(first.port))

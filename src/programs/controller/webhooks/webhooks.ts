@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Admission and conversion for one replica: the server, its certificate, and their readiness. */
+/** Runs the admission and conversion webhooks of one replica: the HTTPS server, its certificate and its readiness. */
 
 import { X509Certificate } from 'node:crypto'
 import type { Occupied } from '../../../advice/warnings/overlaps.ts'
@@ -19,7 +19,7 @@ import { Certificates } from './certificates.ts'
 import type { ObjectChange } from './losses.ts'
 import { routeOf } from './routes.ts'
 
-/** The Service in the manifests forwards to port 9443. */
+/** Port of the webhook server, to which the webhook Service in the manifests forwards. */
 export const WEBHOOK_PORT = 9443
 const CONDITION = 'webhooks'
 
@@ -27,43 +27,46 @@ export type WebhooksOptions = Readonly<{
   api: KubeApi
   log: Log
   clock: Clock
-  /** Returns 0 ≤ x < 1, for jitter. */
+  /** Returns a random number in [0, 1), used for jitter. */
   random(): number
-  /** MetalLB's own namespace. */
+  /** The namespace in which MetalLB is installed. */
   namespace: string
   /**
-   * Our own certificate, in a Secret (--webhook-secret), for the Service that is called (--cert-service-name); or an
-   * external one, in a directory (--disable-cert-rotation, --cert-dir), whose owner also publishes its authority.
+   * Source of the serving certificate: either a self-managed one in a Secret (--webhook-secret) for the webhook Service
+   * (--cert-service-name), or an external one in a directory (--disable-cert-rotation, --cert-dir), whose owner also
+   * injects its CA.
    */
   certificate: Readonly<{ secretName: string; serviceName: string }> | Readonly<{ directory: string }>
   tls: TlsSettings
-  /** 0: any free port. */
+  /** Port to listen on; 0 selects any free port. */
   port: number
-  /** Default: all addresses. */
+  /** Address to listen on; defaults to all addresses. */
   host?: string
-  /** Gets the condition `webhooks`. */
+  /** The readiness check to which the condition `webhooks` is added. */
   readiness: Readiness
-  /** Warns of what running Services lose by a change. */
+  /** Returns warnings about what running Services would lose through a change. */
   losses: (change: ObjectChange) => readonly string[]
-  /** Judges an AddressReservation. */
+  /** Returns the admission decision for an AddressReservation. */
   reservation?: (object: KubeObject) => AdmissionVerdict
-  /** Finds the addresses that no pool should contain. */
+  /** Returns the addresses and networks that no pool should contain. */
   occupied?: () => Promise<Occupied>
 }>
 
 export interface Webhooks {
   readonly port: number
-  /** Whether they serve with a certificate that the API server trusts. */
+  /** Returns whether the webhooks are serving a certificate that the API server trusts. */
   ready(): boolean
-  /** When the certificate that they show expires, in milliseconds since 1970; null while there is none. */
+  /**
+   * Returns the expiry of the serving certificate in milliseconds since the Unix epoch, or null while there is none.
+   */
   expiresAtMs(): number | null
-  /** Takes no more calls, and finishes those in progress. */
+  /** Stops accepting webhook calls and waits for those in progress. */
   close(): Promise<void>
 }
 
 /**
- * Starts the webhooks, and resolves when the port is open. They can be called later, when `ready` and `readiness` say
- * so, because they need the API server first. Throws Fault if the port is in use.
+ * Starts the webhook server and resolves when its port is open. It becomes ready later, because setting up the
+ * certificate needs the API server. Throws OperationalError if the port is in use.
  */
 export async function startWebhooks(options: WebhooksOptions): Promise<Webhooks> {
   const { tls, port, host, readiness, log } = options
@@ -77,7 +80,8 @@ export async function startWebhooks(options: WebhooksOptions): Promise<Webhooks>
     ...(host !== undefined && { host }),
     prepare: holdBackRushes,
     onFailure: ({ status, message }) => {
-      const say = status < 500 ? log.debug : log.warn // anyone can send an invalid request
+      // Client errors are logged at debug level, because any client can send an invalid request.
+      const say = status < 500 ? log.debug : log.warn
       say?.(`a webhook call was answered with status ${status}`, { error: message })
     },
   })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tells the Pods of HAProxy which clusters serve. */
+/** Publishes the serving clusters of each GlobalService to the HAProxy Pods. */
 import { isDeepStrictEqual } from 'node:util'
 import {
   type BalancerPort,
@@ -19,20 +19,21 @@ type BalancerOptions = Readonly<{
   servers: Servers
   clock: Clock
   log: Log
-  /** HAProxy takes orders again, or not any more. */
+  /** Called when HAProxy's runtime API starts or stops failing. */
   onChange(): void
 }>
 
 const NOTHING: Destinations = { members: [], targets: [] }
 
+/** Keeps the backends of all HAProxy Pods pointed at the serving clusters. */
 export class Balancer implements Publisher {
   readonly #options: BalancerOptions
-  /** By the GlobalService, `namespace/name`. */
+  /** Desired targets, keyed by the `namespace/name` of the GlobalService. */
   readonly #decided = new Map<string, Destinations>()
-  /** Null: HAProxy was never read. */
+  /** Backends as last read from HAProxy, or null before the first read. */
   #ports: readonly BalancerPort[] | null = null
   readonly #fillers: Fillers<Haproxy>
-  /** Backends whose GlobalService is missing. */
+  /** Names of the backends whose GlobalService does not exist. */
   #idle: ReadonlySet<string> = new Set()
 
   constructor(options: BalancerOptions) {
@@ -44,7 +45,10 @@ export class Balancer implements Publisher {
     this.#fillers = new Fillers({ ...options, open, onChange: () => this.#tell() })
   }
 
-  /** What HAProxy has stays if the GlobalService is gone: only its port in the configuration takes the service away. */
+  /**
+   * Sets the desired targets of a GlobalService. HAProxy keeps its current servers if the GlobalService is deleted:
+   * only removing the port from its configuration ends the service.
+   */
   take(key: string, outcome: Destinations | null): void {
     const decided = outcome && { members: outcome.members, targets: outcome.targets }
     if (isDeepStrictEqual(this.#decided.get(key) ?? null, decided)) return
@@ -69,7 +73,7 @@ export class Balancer implements Publisher {
   }
 
   #sayIdle(ports: readonly BalancerPort[]): void {
-    if (this.#decided.size === 0) return // nothing may be decided yet
+    if (this.#decided.size === 0) return // The first reconcile may not have run yet.
     const idle = ports.filter(({ service }) => !this.#decided.has(service))
     for (const { name, service } of idle) {
       if (this.#idle.has(name)) continue

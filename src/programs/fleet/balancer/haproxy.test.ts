@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Strangers talk to HAProxy, so one of them may answer at its control port. */
+/** HAProxy is exposed to untrusted clients, so responses on its control port may come from an attacker. */
 import assert from 'node:assert/strict'
 import { Socket } from 'node:net'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
 import { Haproxy } from './haproxy.ts'
 
-/** Fills a Pod that answers with these chunks, until the first pause. */
+/** Runs one sync against a fake Pod that responds with these chunks. Returns the lines sent and the failure. */
 async function fill(chunks: readonly Buffer[]) {
   const [clock, sent] = [new SimClock(), new Array<string>()]
   const open = async () => {
@@ -26,7 +26,7 @@ async function fill(chunks: readonly Buffer[]) {
   return { sent, failure: haproxy.failure }
 }
 
-test('a Pod gets deadlines for the ports that it has itself', async () => {
+test('HaproxySyncer sends deadlines for the backends that it read from the same Pod', async () => {
   const { sent } = await fill([Buffer.from('# be_name srv_admin_state\n80:default:shop 0\n')])
   assert.deepEqual(sent, [
     'show servers state\n',
@@ -35,12 +35,12 @@ test('a Pod gets deadlines for the ports that it has itself', async () => {
   ])
 })
 
-test('an answer cannot fill our memory', async () => {
+test('HaproxySyncer rejects a response larger than 32 MiB', async () => {
   const { failure } = await fill([Buffer.alloc(2 ** 25), Buffer.alloc(1)])
   assert.equal(failure, 'its answer is larger than 32 MiB')
 })
 
-test('Haproxy: the failure, which goes into the status of every GlobalService, quotes no command and no answer', async () => {
+test('HaproxySyncer quotes no command or response in its failure, which appears in the status of every GlobalService', async () => {
   for (const answer of ['# be_name srv_admin_state\n80:secret:secret 0\n', 'secret']) {
     const { failure } = await fill([Buffer.from(answer)])
     assert.match(failure, /the log of the fleet controller/)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Fills one HAProxy. It reads what HAProxy has, and sends only differences. It does so after each decision, and every second,
- * because HAProxy forgets everything when it restarts.
+ * Syncs one HAProxy Pod through its runtime API: reads the server state and sends only the differences. It does so
+ * after each change, and every second, because HAProxy loses its state when it restarts.
  */
 import type { Socket } from 'node:net'
 import { type BalancerPort, balancerPortsIn } from '../../../fleet/balancer-port.ts'
@@ -14,9 +14,11 @@ import type { Filler } from '../servers/fillers.ts'
 
 type HaproxyOptions = Readonly<{
   port: Readonly<{ open(): Promise<Socket> }>
-  /** The commands that lead from these ports to what is decided now. */
+  /** Returns the commands that move these backends to the desired state. */
   commandsFor(ports: readonly BalancerPort[]): readonly string[]
-  /** The commands that set deadlines. HAProxy's state does not show these, so they are sent with each read. */
+  /**
+   * Returns the commands that set deadlines. HAProxy's state dump does not show them, so they are sent with each read.
+   */
   deadlinesFor(ports: readonly BalancerPort[]): readonly string[]
   clock: Clock
   log: Log
@@ -24,17 +26,21 @@ type HaproxyOptions = Readonly<{
 
 const INTERVAL_MS = 1000
 const TIMEOUT_MS = 2000
-/** In one line, which has to fit into HAProxy's buffer of 16 kB. */
+/** Maximum number of commands in one line, which must fit into HAProxy's 16 kB buffer. */
 const MOST_COMMANDS = 30
 const LONGEST_REASON = 100
 
+/** Keeps the backends of one HAProxy Pod in the desired state through its runtime API. */
 export class Haproxy implements Filler {
   failure = ''
   readonly #options: HaproxyOptions
   #isClosed = false
-  /** As last read. During an upgrade, the same port of another Pod may lead to another GlobalService. */
+  /**
+   * Backends as last read from this Pod. During an upgrade, the same port of another Pod may belong to a different
+   * GlobalService.
+   */
   #ports: readonly BalancerPort[] = []
-  /** Ends the pause before HAProxy is read again. */
+  /** Aborts the pause before the next sync. */
   #wake = new AbortController()
 
   constructor(options: HaproxyOptions) {
@@ -42,7 +48,7 @@ export class Haproxy implements Filler {
     supervise('the balancer', this.#run())
   }
 
-  /** Something else was decided. */
+  /** Triggers an immediate sync after the desired state has changed. */
   wake(): void {
     this.#wake.abort()
   }
@@ -63,7 +69,10 @@ export class Haproxy implements Filler {
     }
   }
 
-  /** Returns why HAProxy does not do what was decided; '' if it does. Throws Fault. */
+  /**
+   * Syncs HAProxy once. Returns why it did not reach the desired state, or '' on success. Throws OperationalError if
+   * the runtime API fails.
+   */
   async #fill(): Promise<string> {
     const { commandsFor, log } = this.#options
     const commands = commandsFor(await this.#read())
@@ -77,7 +86,10 @@ export class Haproxy implements Filler {
     return refused === undefined ? '' : this.#logAnswer('it refuses a command', { command: refused, answer: answers })
   }
 
-  /** Commands and answers name GlobalServices of all namespaces, so they go to the log. Returns the text for a status. */
+  /**
+   * Logs an unexpected HAProxy response and returns a generic message for statuses. Commands and responses name
+   * GlobalServices of all namespaces, so they appear only in the log.
+   */
   #logAnswer(problem: string, { command = '', answer }: Readonly<{ command?: string; answer: string }>): string {
     const failure = `${problem}; the log of the fleet controller has its answer`
     if (failure !== this.failure)

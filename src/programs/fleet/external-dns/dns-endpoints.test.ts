@@ -18,7 +18,7 @@ function globalService(name: string): KubeObject {
   return { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata: { ...METADATA, name } }
 }
 
-/** What the cluster `self` decides when it reaches no other one. */
+/** Returns the evaluation in cluster `self` when it reaches no other cluster. */
 function outcomeOf(self: string): FleetOutcome {
   const report = { cluster: self, endpoints: 1, isDrained: false, rank: 0, isConnected: true, sightings: new Map() }
   return {
@@ -50,7 +50,10 @@ function outcomeOf(self: string): FleetOutcome {
   }
 }
 
-/** An API server that keeps one DNSEndpoint, which ExternalDNS never reads. `refusal`: its answer to writes of that of `shop`. */
+/**
+ * Creates a publisher with a fake API server that stores one DNSEndpoint, which ExternalDNS never processes. If
+ * `writeError` is set, writes to the DNSEndpoint of `shop` fail with it.
+ */
 function scene(refusal?: Pick<KubeFaultKind, 'code' | 'status'>, foreign: readonly unknown[] = []) {
   const clock = new SimClock()
   const writes: string[] = []
@@ -83,12 +86,12 @@ function scene(refusal?: Pick<KubeFaultKind, 'code' | 'status'>, foreign: readon
   return { clock, writes, changes, endpoints }
 }
 
-/** A list may take several turns of the event loop. */
+/** Waits for several event loop iterations, which a list may need. */
 async function settled(): Promise<void> {
   for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate)
 }
 
-test('the first cluster writes at once, and only what is new', async () => {
+test('ExternalDnsPublisher writes immediately in the first member cluster and skips unchanged records', async () => {
   const { endpoints, writes } = scene()
   endpoints.take(KEY, outcomeOf('a'))
   endpoints.take(KEY, outcomeOf('a'))
@@ -97,7 +100,7 @@ test('the first cluster writes at once, and only what is new', async () => {
   endpoints.close()
 })
 
-test('the next cluster waits for some seconds before it writes in place of the first', async () => {
+test('ExternalDnsPublisher waits 5 s before the second cluster takes over as the writer', async () => {
   const { endpoints, writes, clock, changes } = scene()
   endpoints.take(KEY, outcomeOf('b'))
   await settled()
@@ -110,7 +113,7 @@ test('the next cluster waits for some seconds before it writes in place of the f
   endpoints.close()
 })
 
-test('of two GlobalServices with one name, the older one has it', async () => {
+test('ExternalDnsPublisher gives a conflicting hostname to the older GlobalService', async () => {
   const { endpoints, writes } = scene()
   const { service, ...outcome } = outcomeOf('a')
   endpoints.take(KEY, { ...outcome, service })
@@ -125,7 +128,7 @@ test('of two GlobalServices with one name, the older one has it', async () => {
   endpoints.close()
 })
 
-test('a DNSEndpoint that the API server refuses does not stop the others', async () => {
+test('ExternalDnsPublisher writes the other DNSEndpoints when the API server rejects one', async () => {
   const { endpoints, writes } = scene({ code: 'forbidden', status: 403 })
   const { service, ...outcome } = outcomeOf('a')
   endpoints.take(KEY, { ...outcome, service })
@@ -137,7 +140,7 @@ test('a DNSEndpoint that the API server refuses does not stop the others', async
   endpoints.close()
 })
 
-test('an ExternalDNS that does not read is named after some minutes', async () => {
+test('ExternalDnsPublisher reports a DNSEndpoint that ExternalDNS has not processed for several minutes', async () => {
   const { endpoints, clock } = scene()
   endpoints.take(KEY, outcomeOf('a'))
   const codes: (string | undefined)[] = []
@@ -150,7 +153,7 @@ test('an ExternalDNS that does not read is named after some minutes', async () =
   endpoints.close()
 })
 
-test('DnsEndpoints: our label does not hide the DNSEndpoint of another namespace that has the same hostname', async () => {
+test('ExternalDnsPublisher reports a conflicting DNSEndpoint in another namespace even if it has the fleet label', async () => {
   const metadata = { namespace: 'tenant', name: 'metallb-x', labels: { 'fleet.metallb.io/global-service': 'x' } }
   const { endpoints } = scene(undefined, [{ metadata, spec: { endpoints: [{ dnsName: 'shop.example.com' }] } }])
   endpoints.take(KEY, outcomeOf('a'))

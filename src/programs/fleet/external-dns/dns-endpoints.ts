@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes a DNSEndpoint for each GlobalService with names, which ExternalDNS reads. After a change, and once a minute, all
- * DNSEndpoints are listed and compared: so those that somebody has changed or deleted are made again, and rivals are found.
+ * Writes a DNSEndpoint for each GlobalService with hostnames, for ExternalDNS to publish. After each change, and once a
+ * minute, all DNSEndpoints are listed and compared, which repairs modified or deleted ones and detects conflicts.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { type DnsRecord, recordsOf } from '../../../fleet/dns-endpoint.ts'
@@ -27,14 +27,14 @@ import { type EndpointIndex, listEndpoints } from './list-endpoints.ts'
 export type DnsEndpointsOptions = Readonly<{
   api: KubeApi
   own: Pick<OwnCluster, 'globalServices' | 'service'>
-  /** What the annotations begin with that ExternalDNS reads. */
+  /** Prefix of the annotations that ExternalDNS reads. */
   annotationPrefix: string
   hasWitness: boolean
-  /** Whether this replica writes. */
+  /** Returns whether this replica is the leader and may write. */
   leads(): boolean
   clock: Clock
   log: Log
-  /** What `problemOf` says of this GlobalService, `namespace/name`, has changed. */
+  /** Called when the result of `getProblem` changes for the GlobalService `namespace/name`. */
   onChange(service: string): void
 }>
 
@@ -43,20 +43,29 @@ type Wanted = Readonly<{ service: HostnameClaim; records: readonly DnsRecord[] |
 const FIELD_MANAGER = 'fleetController'
 const ALL = 'all'
 const AGAIN_MS = 60_000
-/** The first member may only not have said anything yet, and two ExternalDNS that write at once leave the addresses of both. */
+/**
+ * Delay before this cluster takes over as the writer. The first member may just not have written its status yet, and
+ * two ExternalDNS instances that write at once leave the addresses of both.
+ */
 const TAKE_OVER_MS = 5000
-/** ExternalDNS looks once a minute, unless it is told otherwise. */
+/**
+ * Time after which a DNSEndpoint that ExternalDNS has not processed is reported. ExternalDNS polls once a minute by
+ * default.
+ */
 const READ_MS = 150_000
 
+/** Publishes the hostnames of GlobalServices by maintaining DNSEndpoint objects for ExternalDNS. */
 export class DnsEndpoints implements Publisher {
   readonly #options: DnsEndpointsOptions
   readonly #queue: WorkQueue
-  /** By GlobalService. */
+  /** Desired hostnames and records, keyed by GlobalService. */
   readonly #wanted = new Map<string, Wanted>()
   readonly #problems = new Map<string, ServiceProblem>()
-  /** By GlobalService that our cluster writes in place of another one. */
+  /** GlobalServices for which this cluster is taking over as the writer from the first member. */
   readonly #turns = new Map<string, { hasBegun: boolean }>()
-  /** By GlobalService: when its DNSEndpoint was found as it should be, and not yet read by ExternalDNS. */
+  /**
+   * Monotonic time since which each GlobalService's DNSEndpoint has been up to date but not processed by ExternalDNS.
+   */
   readonly #unreadMs = new Map<string, number>()
   readonly #closing = new AbortController()
   #timer: Timer | null = null
@@ -76,7 +85,8 @@ export class DnsEndpoints implements Publisher {
 
   take(key: string, outcome: FleetOutcome | null): void {
     if (!outcome || !this.#options.leads()) {
-      // When this replica leads again, it begins anew: others may have written meanwhile.
+      // Start from scratch when this replica next becomes the leader, because other replicas may have written in the
+      // meantime.
       for (const known of [this.#wanted, this.#problems, this.#turns, this.#unreadMs]) known.delete(key)
       return
     }
@@ -101,7 +111,9 @@ export class DnsEndpoints implements Publisher {
     this.#closing.abort()
   }
 
-  /** Null: what is written stays for now. */
+  /**
+   * Returns the records to write for a GlobalService, or null to keep the existing ones, as during the takeover delay.
+   */
   #recordsOf(key: string, outcome: FleetOutcome): readonly DnsRecord[] | null {
     const { hasWitness, clock, onChange } = this.#options
     const records = recordsOf(outcome, hasWitness)
@@ -132,7 +144,7 @@ export class DnsEndpoints implements Publisher {
       return await listEndpoints(this.#options.api, services, this.#closing.signal)
     } catch (thrown) {
       if (!(thrown instanceof Fault) || this.#closing.signal.aborted) throw thrown
-      // The API server's message may name a DNSEndpoint of any namespace, so only the log gets it.
+      // The API server's message may name a DNSEndpoint of any namespace, so it appears only in the log.
       const problem = failure(thrown, 'DNSEndpoints cannot be listed; the log of the fleet controller has the reason')
       const named = [...this.#wanted].filter(([, { service }]) => service.hostnames.length > 0)
       for (const [key] of named) this.#report(key, problem, thrown.message)
@@ -141,11 +153,11 @@ export class DnsEndpoints implements Publisher {
   }
 
   /**
-   * Writes the DNSEndpoints that are not as they should be. A GlobalService that is not in `listed` came during the list, and
-   * has queued the next one. Throws the first KubeFault after all were tried.
+   * Writes the DNSEndpoints that differ from the desired state. A GlobalService that is missing from `listed` was added
+   * during the list and has already queued the next sync. Throws the first KubeError after trying all writes.
    */
   async #follow(listed: ReadonlyMap<string, unknown>, found: EndpointIndex): Promise<void> {
-    const wanted = [...this.#wanted] // more may come while this writes
+    const wanted = [...this.#wanted] // Iterate over a copy, because entries may be added during the writes.
     const owners = ownersOf(new Map(wanted.map(([key, { service }]) => [key, service])))
     let first: KubeFault | null = null
     for (const [key, { service, records }] of wanted) {
@@ -162,7 +174,7 @@ export class DnsEndpoints implements Publisher {
     if (first) throw first
   }
 
-  /** Makes `found` have these records, or deletes it if there are none. */
+  /** Applies these records to the DNSEndpoint of a GlobalService, or deletes it if there are none. */
   async #write(key: string, records: readonly DnsRecord[], found: FoundEndpoint | undefined): Promise<void> {
     const { api, own, leads } = this.#options
     const global = own.globalServices.get(key)
@@ -206,7 +218,7 @@ export class DnsEndpoints implements Publisher {
   }
 }
 
-/** Null: the API server did what it was asked. */
+/** Awaits a write and returns its KubeError, or null if it succeeded. Rethrows other errors. */
 async function faultOf(write: Promise<void>): Promise<KubeFault | null> {
   try {
     await write

@@ -16,7 +16,7 @@ function createEndpoint(key: string, endpoints: readonly object[], owner = 'shop
 
 async function list(items: Iterable<object>) {
   const api = {
-    request: () => assert.fail('a whole list is not parsed at once'),
+    request: () => assert.fail('the list must be streamed, not parsed at once'),
     stream: () => streamList(items),
     close() {},
   }
@@ -25,7 +25,7 @@ async function list(items: Iterable<object>) {
   return { ...index, chars: JSON.stringify([...index.ours, ...index.rivals]).length }
 }
 
-test('listEndpoints: 10 MB and 5,000 DNSEndpoints of one namespace are not kept, and hide no other one', async () => {
+test('listDnsEndpoints discards 10 MB and 5,000 DNSEndpoints of one namespace and still finds the relevant ones', async () => {
   const records = [{ dnsName: HOSTNAME, targets: ['192.0.2.1'] }]
   const { ours, rivals, chars } = await list([
     ...Array.from({ length: 20 }, (_, at) =>
@@ -37,19 +37,19 @@ test('listEndpoints: 10 MB and 5,000 DNSEndpoints of one namespace are not kept,
     createEndpoint('default/metallb-shop', records),
     createEndpoint('other/last', [...Array.from({ length: 5000 }, () => ({ dnsName: 'a' })), ...records]),
   ])
-  assert.ok(chars < 1000, `${chars} characters are kept`)
+  assert.ok(chars < 1000, `${chars} characters are stored`)
   assert.deepEqual(ours.get('default/shop')?.records, records)
   assert.equal(rivals.get(HOSTNAME)?.name, 'last')
 })
 
-test('listEndpoints: oversized records of our DNSEndpoint are dropped, and do not pass for an empty list', async () => {
+test('listDnsEndpoints replaces oversized records of a managed DNSEndpoint with a non-empty placeholder', async () => {
   for (const records of [[{ dnsName: HUGE }], [{ [HUGE]: 1 }], Array.from({ length: 201 }, () => ({}))]) {
     const { ours } = await list([createEndpoint('default/metallb-shop', records)])
     assert.deepEqual(ours.get('default/shop')?.records, [null])
   }
 })
 
-test('listEndpoints: our DNSEndpoint is not its own rival if a restarted list repeats it', async () => {
+test('listDnsEndpoints does not report a managed DNSEndpoint as a conflict when a restarted list repeats it', async () => {
   const endpoint = createEndpoint('default/metallb-shop', [{ dnsName: HOSTNAME }])
   assert.equal((await list([endpoint, endpoint])).rivals.size, 0)
 })

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lists the DNSEndpoints of all namespaces. Tenants decide how many there are and how large, so the list is parsed one object at a
- * time, and what is kept grows only with the GlobalServices: one DNSEndpoint for each of them, and one name for each hostname.
+ * Lists the DNSEndpoints of all namespaces with bounded memory. Tenants control their number and size, so the list is
+ * parsed one object at a time, and only one DNSEndpoint per GlobalService and one conflict per hostname are stored.
  */
 import { type FoundEndpoint, foundEndpoint, rivalsIn } from '../../../fleet/dns-rivals.ts'
 import type { HostnameClaim } from '../../../fleet/hostnames.ts'
@@ -13,16 +13,22 @@ import { Slices } from '../../../kube/slices.ts'
 import { Strings } from '../../../kube/strings.ts'
 
 export type EndpointIndex = Readonly<{
-  /** The DNSEndpoint that we maintain, by the `namespace/name` of its GlobalService. */
+  /** Managed DNSEndpoints, keyed by the `namespace/name` of their GlobalService. */
   ours: ReadonlyMap<string, FoundEndpoint>
-  /** By hostname of a GlobalService: another DNSEndpoint that has it, without its records. */
+  /** Unmanaged DNSEndpoints, without their records, keyed by the GlobalService hostname that they also publish. */
   rivals: ReadonlyMap<string, FoundEndpoint>
 }>
 
-/** Replaces records that exceed their limit. It equals no records that we want, so the DNSEndpoint is written again or deleted. */
+/**
+ * Placeholder for records that exceed the size limit. It never equals the desired records, so the DNSEndpoint is
+ * rewritten or deleted.
+ */
 const UNKNOWN_RECORDS = [null]
 
-/** Returns the DNSEndpoints that concern these GlobalServices, which are keyed by `namespace/name`. Throws Fault. */
+/**
+ * Lists the managed and conflicting DNSEndpoints of these GlobalServices, which are keyed by `namespace/name`. Throws
+ * OperationalError if the list fails.
+ */
 export async function listEndpoints(
   api: KubeApi,
   services: ReadonlyMap<string, Pick<HostnameClaim, 'hostnames'>>,
@@ -34,7 +40,8 @@ export async function listEndpoints(
   const take = (object: unknown) => {
     const found = foundEndpoint(object)
     const { owner, name } = found
-    // Anybody can set our label, so it counts only on one DNSEndpoint of an existing GlobalService. A restarted list repeats that one.
+    // Any tenant can set the fleet label, so it is trusted on only one DNSEndpoint per existing GlobalService. A
+    // restarted list returns that object again.
     if (owner !== null && services.has(owner) && (ours.get(owner)?.name ?? name) === name) {
       ours.set(owner, limitRecords(found))
       return null

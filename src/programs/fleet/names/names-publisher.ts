@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Fills the Pods of the DNS server with the names of all GlobalServices. */
+/**
+ * Publishes the hostnames of all GlobalServices to the PowerDNS Pods, and checks that the zones are delegated to them.
+ */
 import { Resolver } from 'node:dns/promises'
 import { isDeepStrictEqual } from 'node:util'
 import type { Hostnames } from '../../../fleet/hostnames.ts'
@@ -21,32 +23,36 @@ import { ZoneWriter } from './zone-writer.ts'
 type NamesPublisherOptions = Readonly<{
   setup: DnsSetup
   servers: Servers
-  /** Who is asked for the delegation: `address:port`; null: the resolver of this machine. */
+  /** Resolver for the delegation check as `address:port`, or null for the system resolver. */
   resolver: string | null
-  /** Whether the GlobalServices of all other clusters are known. */
+  /** Returns whether the GlobalServices of all remote clusters are known. */
   isEveryClusterRead(): boolean
-  /** ExternalDNS writes the names, too, so those in other zones are answered by somebody else. */
+  /** Whether ExternalDNS also publishes the hostnames, so that those outside the fleet's zones are served elsewhere. */
   hasExternalDns: boolean
   clock: Clock
   random(): number
   log: Log
-  /** `problemOf` says something else of this GlobalService, `namespace/name`. */
+  /** Called when the result of `getProblem` changes for the GlobalService `namespace/name`. */
   onChange(service: string): void
 }>
 
+/** Keeps the zones of all PowerDNS Pods in sync with the hostnames of local and remote GlobalServices. */
 export class NamesPublisher implements Publisher {
   readonly #options: NamesPublisherOptions
   readonly #writers: Fillers<ZoneWriter>
-  /** By zone. Empty until the GlobalServices are known: a server keeps what it has, and a new one refuses questions. */
+  /**
+   * Desired content of each zone. Empty until the GlobalServices are known, so that a running server keeps its records
+   * and a new one responds with REFUSED.
+   */
   readonly #contents = new Map<string, ZoneContent>()
   readonly #delegations: DelegationWatch
   readonly #builder = new ZoneBuilder()
   #hostnames: Hostnames = { owners: new Map(), problems: new Map() }
   #isTurning = false
-  /** The GlobalServices are known. */
+  /** Whether the initial GlobalServices have been received. */
   #isTold = false
   #isComplete = false
-  /** Those in the zones. */
+  /** The name servers that the zones currently list. */
   #nameServers: DnsSetup['nameServers'] = []
 
   constructor(options: NamesPublisherOptions) {
@@ -68,7 +74,10 @@ export class NamesPublisher implements Publisher {
     })
   }
 
-  /** Takes the first GlobalServices in one turn of the loop, or names of the others would be removed meanwhile. */
+  /**
+   * Publishes the hostnames of a local GlobalService. The initial GlobalServices must all be passed in one event loop
+   * iteration, or the hostnames of the remaining ones would be deleted temporarily.
+   */
   take(key: string, outcome: FleetOutcome | null): void {
     if (this.#builder.setOwn(key, outcome) || !this.#isTold) this.#schedule()
   }
@@ -121,7 +130,7 @@ export class NamesPublisher implements Publisher {
     this.#isTold = true
     if (this.#isTurning) return
     this.#isTurning = true
-    // All that is decided in this turn is written at once.
+    // Batch all changes of this event loop iteration into one write.
     this.#options.clock.after(0, () => this.#turn())
   }
 
@@ -160,20 +169,20 @@ export class NamesPublisher implements Publisher {
 
 type DelegationWatchOptions = Readonly<{
   setup: DnsSetup
-  /** `address:port`, IPv6 in brackets; null: the resolver of this machine. */
+  /** Resolver as `address:port` with IPv6 in brackets, or null for the system resolver. */
   resolver: string | null
   clock: Clock
-  /** `problemOf` says something else of this zone. */
+  /** Called when the result of `getProblem` changes for this zone. */
   onChange(zone: string): void
 }>
 
-/** By then our own name server has its zones, and an address. */
+/** Delay before the first delegation check, by which time the local name server has its zones and an address. */
 const FIRST_MS = 10_000
 const AGAIN_MS = 60_000
-/** The resolver itself does not answer, so it says nothing about the zone. */
+/** Error codes that mean the resolver itself did not respond, which reveals nothing about the zone. */
 const WITHOUT_ANSWER: ReadonlySet<string> = new Set(['ETIMEOUT', 'ECONNREFUSED', 'ECANCELLED'])
 
-/** Asks a resolver now and then whether the parent zones lead to our name servers. */
+/** Periodically queries a resolver to check that the parent zones delegate to the fleet's name servers. */
 class DelegationWatch {
   readonly #options: DelegationWatchOptions
   readonly #resolver = new Resolver({ timeout: 5000, tries: 2 })
@@ -186,7 +195,10 @@ class DelegationWatch {
     this.#timer = options.clock.after(FIRST_MS, () => this.#lookAtAll())
   }
 
-  /** Why resolvers do not find our name servers, and what helps; '': they do, or nobody knows. */
+  /**
+   * Returns why resolvers cannot find the zone's name servers, with the records to add. Returns '' if the delegation
+   * works or has not been checked.
+   */
   problemOf(zone: string): string {
     return this.#problems.get(zone) ?? ''
   }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Client of the HTTP API of one PowerDNS. It keeps its connection: a handshake of TLS takes longer than a request. */
+/**
+ * Client for the HTTP API of one PowerDNS Pod. It keeps its connection alive, because a TLS handshake takes longer than
+ * a request.
+ */
 
 import { Agent, request } from 'node:http'
 import { Socket } from 'node:net'
@@ -12,19 +15,25 @@ import { answerIn, type ControlPort, controlFailureOf } from '../servers/control
 type Answer = Readonly<{ status: number; body: unknown }>
 type Method = 'GET' | 'POST' | 'PATCH'
 
-/** A whole zone may be in one request. */
+/** Request timeout. It is generous because one request may contain a whole zone. */
 const TIMEOUT_MS = 10_000
-/** From this status on, the answer is not from PowerDNS (RFC 9110, section 15.6.3). */
+/** Lowest HTTP status that comes from the proxy on the control port and not from PowerDNS (RFC 9110 §15.6.3). */
 const FIRST_OF_CONTROL_PORT = 502
 const LONGEST_REASON = 200
 
+/**
+ * Reads and writes zones through the HTTP API of one PowerDNS Pod. Its methods throw OperationalError `dnsUnreachable`.
+ */
 export class PowerDns {
   readonly #port: ControlPort
   readonly #log: Pick<Log, 'warn'> | undefined
   #lastRefusal = ''
   readonly #agent = new Agent({ keepAlive: true })
 
-  /** `log` gets the reasons for which PowerDNS refuses a request. They may name hostnames of any namespace, so no Fault has them. */
+  /**
+   * `log` receives the errors with which PowerDNS rejects requests. They may contain hostnames of any namespace, so
+   * thrown errors do not include them.
+   */
   constructor(port: ControlPort, log?: Pick<Log, 'warn'>) {
     this.#port = port
     this.#log = log
@@ -37,13 +46,15 @@ export class PowerDns {
     }
   }
 
-  /** The serial number, which each change increases; null: the server does not have this zone. */
+  /**
+   * Returns the serial number of a zone, which each change increments, or null if the server does not have the zone.
+   */
   async serialOf(zone: string): Promise<number | null> {
     const { status, body } = await this.#ask('GET', `/${zone}.?rrsets=false`)
     return status === 404 ? null : Number(fieldAt(body, 'serial'))
   }
 
-  /** All records; null: the server does not have this zone. */
+  /** Returns all record sets of a zone, or null if the server does not have the zone. */
   async read(zone: string): Promise<readonly RecordSet[] | null> {
     const { status, body } = await this.#ask('GET', `/${zone}.`)
     if (status === 404) return null
@@ -55,19 +66,19 @@ export class PowerDns {
     }))
   }
 
-  /** The zone appears with all its names, so none of them is denied meanwhile. */
+  /** Creates a zone with all its record sets in one request, so that no hostname gets NXDOMAIN in the meantime. */
   async create(zone: string, sets: readonly RecordSet[]): Promise<void> {
     await this.#ask('POST', '', { name: `${zone}.`, kind: 'Native', nameservers: [], rrsets: sets.map(written) })
   }
 
-  /** All changes are made at once, or none. A set without contents is removed. */
+  /** Replaces record sets of a zone atomically. A set without contents is deleted. */
   async change(zone: string, sets: readonly RecordSet[]): Promise<void> {
     const rrsets = sets.map((set) => ({ ...written(set), changetype: set.contents.length > 0 ? 'REPLACE' : 'DELETE' }))
     const { status } = await this.#ask('PATCH', `/${zone}.`, { rrsets })
     if (status === 404) throw failure(`PowerDNS does not have the zone ${zone} any more`)
   }
 
-  /** Throws Fault, unless the answer is a success, or says that there is no such zone. */
+  /** Sends a request to the PowerDNS zones API. Throws OperationalError unless the response is a success or 404. */
   async #ask(method: Method, path: string, body?: object): Promise<Answer> {
     const [, key] = /^\s*api-key\s*=\s*([!-~]+)\s*$/m.exec(await this.#port.key('pdns.conf')) ?? []
     if (key === undefined) throw failure(`pdns.conf among the keys has no line 'api-key=…', by which PowerDNS knows us`)
@@ -106,7 +117,7 @@ async function send({ method, agent, path, key, body }: Sent): Promise<Answer> {
   })
   sent.on('error', reject)
   sent.on('response', (response) => {
-    // Some refusals are plain text.
+    // Some error responses are plain text.
     const answered = (answer: string) =>
       resolve({ status: response.statusCode ?? 0, body: parsedJson(answer) ?? { error: answer } })
     answerIn(response).then(answered, reject)

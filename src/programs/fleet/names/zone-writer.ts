@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the zones of a DNS server as we want them. It reads a zone once, and then writes only differences. Every two
- * seconds it asks for the serial number, by which it notices that somebody else has changed the zone, or that the server
- * has restarted without it.
+ * Syncs the zones of one PowerDNS Pod. It reads a zone once and then writes only differences. Every two seconds it
+ * polls the serial number to detect that another client has changed the zone, or that the server has restarted without
+ * it.
  */
 import { changed, changesOf, type RecordSet, type ZoneContent } from '../../../fleet/zone.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
@@ -12,7 +12,7 @@ import type { PowerDns } from './power-dns.ts'
 
 export type ZoneWriterOptions = Readonly<{
   server: Pick<PowerDns, 'serialOf' | 'read' | 'create' | 'change'>
-  /** The record with which a new zone begins. */
+  /** Returns the SOA record for a new zone. */
   startOf(zone: string): RecordSet
   clock: Clock
   random(): number
@@ -22,15 +22,16 @@ type Known = Readonly<{ sets: readonly RecordSet[]; serial: number | null }>
 
 const LOOK_MS = 2000
 
+/** Keeps the zones of one PowerDNS Pod in the desired state. */
 export class ZoneWriter implements Filler {
   readonly #options: ZoneWriterOptions
   readonly #queue: WorkQueue
   readonly #wanted = new Map<string, ZoneContent>()
-  /** What the server has, as far as we know. */
+  /** Last known content of each zone on the server. */
   readonly #known = new Map<string, Known>()
-  /** Zones that may have changed without us. */
+  /** Zones whose serial number must be checked, because they may have been changed externally. */
   readonly #suspects = new Set<string>()
-  /** Why a zone cannot be written. */
+  /** The last write error of each failing zone. */
   readonly #failures = new Map<string, string>()
   #timer: Timer
 
@@ -57,7 +58,7 @@ export class ZoneWriter implements Filler {
     return this.#failures.values().next().value ?? ''
   }
 
-  /** The server keeps what it has. */
+  /** Stops syncing. The server keeps its current records. */
   close(): void {
     this.#timer.cancel()
     this.#queue.close()
@@ -86,7 +87,10 @@ export class ZoneWriter implements Filler {
     this.#failures.delete(zone)
   }
 
-  /** What the server has; null: it has to be read. It is forgotten until the work succeeds. */
+  /**
+   * Returns the cached content of a zone if it is still current, or null if it must be read. The entry is removed from
+   * the cache until the sync succeeds.
+   */
   async #lookAt(zone: string): Promise<Known | null> {
     const known = this.#known.get(zone) ?? null
     this.#known.delete(zone)

@@ -7,29 +7,32 @@ import type { FleetStatus } from '../../../fleet/report.ts'
 import type { Ip } from '../../../lib/ip.ts'
 import type { RemoteClusters } from './other-clusters.ts'
 
-/** A GlobalService, `namespace/name`, with the fingerprints of its spec here. */
+/** A GlobalService, identified by `namespace/name`, with the fingerprints of its local spec. */
 type Asked = Readonly<{
   key: string
   fingerprints: Fingerprints
-  /** By cluster: the addresses of its Service, as last known. */
+  /** Last known Service addresses, keyed by cluster. */
   addresses: ReadonlyMap<string, readonly Ip[]>
-  /** Those that our own Service has or should have. */
+  /** Addresses that the local Service has or should have. */
   shared: readonly Ip[]
 }>
 
 export type HeardOfOthers = Readonly<{
-  /** By cluster; only of those whose word counts. */
+  /** Statuses of the clusters that are alive and have confirmed them, keyed by cluster. */
   said: ReadonlyMap<string, FleetStatus>
-  /** Of those that are back, and have not written their status since. */
+  /** Statuses of the clusters that have become reachable again and have not rewritten them since. */
   unconfirmed: ReadonlyMap<string, FleetStatus>
   problems: ReadonlyMap<string, MemberProblem>
-  /** Where to probe them, also if they cannot be reached any more. */
+  /** Probe addresses of each cluster, including clusters that are no longer reachable. */
   places: ReadonlyMap<string, readonly string[]>
-  /** The addresses of their Services, as last known. */
+  /** Last known Service addresses, keyed by cluster. */
   addresses: ReadonlyMap<string, readonly Ip[]>
 }>
 
-/** Returns what these other clusters say about the GlobalService, without addresses that they may not name. */
+/**
+ * Returns the statuses, problems and addresses that these remote clusters report for a GlobalService. Addresses outside
+ * the allowlist are removed.
+ */
 export function hear(
   { others, borders }: Readonly<{ others: RemoteClusters; borders: Borders }>,
   { key, fingerprints, shared, addresses: known }: Asked,
@@ -47,7 +50,7 @@ export function hear(
     const isOther = status !== null && status.report.cluster !== name
     const access = others.problemOf(name) ?? (isOther ? wrongCluster(name, status.report.cluster) : null)
     const counts = status && !isOther
-    // Without its GlobalService, somebody else there may have got the address.
+    // Once the GlobalService is deleted there, its address may have been assigned to another Service.
     const isGone = cluster?.isAlive === true && !heard
     const named = counts
       ? { places: status.probeAt, addresses: status.addresses.get(name) ?? [] }
@@ -57,7 +60,7 @@ export function hear(
     addresses.set(name, admitted.addresses)
     const words = cluster?.confirms(key) ? said : unconfirmed
     if (counts && cluster?.isAlive) words.set(name, status)
-    if (!access && !cluster?.isAlive) continue // it has just been connected
+    if (!access && !cluster?.isAlive) continue // The connection has only just been created.
     const refused = access ? null : admitted.refused
     const problem =
       refused ??

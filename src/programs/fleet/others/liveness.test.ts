@@ -4,23 +4,23 @@ import { test } from 'node:test'
 import { accessProblem, afterReading, isAlive, isAnswering, type LeaseReading, unread } from './liveness.ts'
 
 /**
- * One letter a second: `r` the Lease was renewed, `.` it was not, `0` there is none, `x` no answer, `!` a refusal. After
- * each: `+` what the cluster says counts, `?` nobody knows yet, else the first letter of the code of its problem, with `*`
- * if its API server answers.
+ * Each case has a name, one read per second, and the state after each read. Reads: `r` the Lease was renewed, `.` it
+ * was not, `0` it does not exist, `x` no response, `!` access denied. States: `+` alive, `?` not known yet, `c`
+ * clusterUnreachable, `r` credentialsRefused.
  */
 const CASES: readonly (readonly [string, string, string])[] = [
-  ['the second renewal proves life', 'rrr', '?++'],
-  ['one failure is passed over', 'rrxr', '?+++'],
-  ['two are not, until the Lease is renewed again', 'rrxxrr', '?++c?+'],
-  ['no Lease', '0', 'c'],
-  ['a Lease that nobody renews', 'r...............', '???????????????c'],
-  ['a controller that is replaced', 'rr..............r', '?++++++++++++++++'],
-  ['a controller that is gone', 'rr...............', '?+++++++++++++++c'],
-  ['never an answer', 'xxx', '?cc'],
-  ['a refusal', 'rr!!', '?++r'],
+  ['considers a cluster alive once its renewTime changes', 'rrr', '?++'],
+  ['tolerates one failed read', 'rrxr', '?+++'],
+  ['requires a new renewal after two failed reads', 'rrxxrr', '?++c?+'],
+  ['reports a missing Lease immediately', '0', 'c'],
+  ['reports a Lease that is never renewed after 15 s', 'r...............', '???????????????c'],
+  ['keeps a cluster alive while its controller is replaced within 15 s', 'rr..............r', '?++++++++++++++++'],
+  ['reports a cluster 15 s after its last renewal', 'rr...............', '?+++++++++++++++c'],
+  ['reports an API server that never responds', 'xxx', '?cc'],
+  ['reports rejected credentials after two denied reads', 'rr!!', '?++r'],
 ]
 for (const [name, readings, expected] of CASES) {
-  test(`${name}: ${readings}`, () => {
+  test(`updateClusterLiveness ${name} (${readings})`, () => {
     let liveness = unread(0)
     let renewals = 0
     let seen = ''
@@ -40,7 +40,7 @@ for (const [name, readings, expected] of CASES) {
   })
 }
 
-test('an API server that refuses us answers', () => {
+test('isApiServerResponding is true for an API server that denies access', () => {
   const refused = afterReading(unread(0), { ok: false, refused: true, why: '' }, 0)
   assert.equal(isAnswering(refused), true)
   assert.equal(isAnswering(afterReading(unread(0), { ok: false, refused: false, why: '' }, 0)), false)
@@ -48,7 +48,7 @@ test('an API server that refuses us answers', () => {
 
 const at = (renewTime: string, wallMs: number): LeaseReading => ({ ok: true, renewTime, wallMs })
 
-test('the difference of the clocks is that of a renewal which was just seen', () => {
+test('updateClusterLiveness measures clock skew only from a newly observed renewal', () => {
   const old = afterReading(unread(0), at('1970-01-01T00:00:01Z', 100_000), 0)
   assert.equal(old.clockMs, 0)
   assert.equal(afterReading(old, at('1970-01-01T01:00:00Z', 100_000), 0).clockMs, 3_500_000)

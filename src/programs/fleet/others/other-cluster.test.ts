@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { partOf } from './other-cluster.ts'
 
-test('however large an object is, little of it is kept', () => {
+test('trimRemoteObject reduces an arbitrarily large object to a bounded size', () => {
   const long = 'x'.repeat(2 ** 20)
   const metadata = { name: 'one', namespace: 'metallb-system', labels: {}, annotations: {} }
   const large = { labels: { long }, annotations: { long }, uid: long }
@@ -17,7 +17,7 @@ test('however large an object is, little of it is kept', () => {
   assert.equal(partOf({ apiVersion: 'v1', kind: 'IPAddressPool', metadata: { ...metadata, name: long } }), null)
 })
 
-test('of a pool, only so many ranges are kept', () => {
+test('trimRemoteObject keeps at most 200 ranges of a pool', () => {
   const metadata = { name: 'one', namespace: 'metallb-system', labels: {}, annotations: {} }
   const addresses = Array.from({ length: 5000 }, (_, index) => `10.0.${index >> 8}.${index & 255}/32`)
   const kept = partOf({ apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata, spec: { addresses } })

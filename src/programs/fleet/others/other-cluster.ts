@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Another cluster: whether its fleet controller lives, and what it says about GlobalServices and pools. */
+/**
+ * Watches one remote cluster: polls the Lease of its fleet controller, and caches its GlobalServices and pools with
+ * bounded memory.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { type Fingerprints, fingerprintsOf } from '../../../fleet/fingerprint.ts'
 import type { MemberProblem } from '../../../fleet/problems.ts'
@@ -23,47 +26,60 @@ import { accessProblem, afterReading, isAlive, isAnswering, type LeaseReading, L
 export const LEASE = 'metallb-fleet'
 const INTERVAL_MS = 1000
 const TIMEOUT_MS = 1000
-/** More than anybody has. The others are left out, so that a hostile cluster cannot fill our memory. */
+/**
+ * Maximum number of GlobalServices cached per remote cluster. It exceeds any real fleet and keeps a hostile cluster
+ * from exhausting memory.
+ */
 const MOST_GLOBAL_SERVICES = 5000
 const MOST_POOLS = 500
-/** Of one pool. */
+/** Maximum number of address ranges stored per remote pool. */
 const MOST_RANGES = 200
-/** Of one object. etcd takes none that is larger than 1.5 MiB, and what is parsed may need 40 times as much memory. */
+/**
+ * Maximum size of one remote object in bytes. etcd accepts at most 1.5 MiB, and a parsed object may need 40 times its
+ * size in memory.
+ */
 const MOST_ANSWER_BYTES = 2 * 2 ** 20
-/** Of a list with all its pages, or of a watch, which then begins again. Ranges of pools need more memory than that. */
+/**
+ * Maximum size in bytes of a list with all its pages, or of a watch, which is then restarted. The limit for pools is
+ * lower because their ranges need more memory.
+ */
 const [MOST_BYTES, MOST_POOL_BYTES] = [64 * 2 ** 20, 16 * 2 ** 20]
-/** GlobalServices whose names we answer, too, and the length of their specs as JSON. Their own clusters answer the others. */
+/**
+ * Maximum number of remote GlobalServices whose hostnames are also served locally, and maximum length of their specs as
+ * JSON. The others are served only by the clusters that have them.
+ */
 const [MOST_NAMED, LONGEST_SPEC] = [1000, 2048]
-/** The least that a page counts: it may be empty, and have another one after it. */
+/** Minimum number of bytes charged per list page, because a hostile server could send empty pages without end. */
 const LEAST_BYTES = 2 ** 14
-/** Namespace, name and version of an object, and a range of addresses. */
+/** Maximum combined length of a remote object's namespace, name and resourceVersion. */
 const LONGEST_KEY = 400
 const LONGEST_RANGE = 100
 const LONGEST_TIME = 40
 
-/** A GlobalService of another cluster. */
+/** The cached part of a GlobalService in a remote cluster. */
 export type Said = Readonly<{
-  /** Null: it has no status yet. */
+  /** The parsed status, or null if none has been written yet. */
   status: FleetStatus | null
-  /** The `acquireTime` of the Lease under which the status was written; '': its release does not say so. */
+  /** The `acquireTime` of the Lease under which the status was written, or '' if that release does not report it. */
   leaderSince: string
-  /** Of its spec. */
+  /** Fingerprints of the remote spec. */
   fingerprints: Fingerprints
-  /** With its spec, if that has names; null: it has none. */
+  /** The object with its spec, or null if the spec has no hostnames or was not stored. */
   named: KubeObject | null
 }>
 
 export type OtherClusterOptions = Readonly<{
   name: string
   access: KubeConfig
-  /** Where its Lease and its pools are. */
+  /** Namespace of the remote cluster's Lease and pools. */
   namespace: string
   clock: Clock
   log: Log
-  /** `service` is `namespace/name`; null: anything may have changed. */
+  /** Called when the GlobalService `namespace/name` changes, or with null if anything may have changed. */
   onChange(service: string | null): void
 }>
 
+/** Connection to one remote cluster, with its liveness and a cache of its GlobalServices and pools. */
 export class OtherCluster {
   readonly #options: OtherClusterOptions
   readonly #api: ReturnType<typeof openClient>
@@ -71,26 +87,26 @@ export class OtherCluster {
   readonly #closing = new AbortController()
   readonly #said = new Map<string, Said>()
   readonly #pools = new Map<string, KubeObject>()
-  /** GlobalServices whose status was written by a leader that we have seen since the contact was made. */
+  /** GlobalServices whose status was written by a leader that has been observed since contact was established. */
   readonly #confirmed = new Set<string>()
-  /** The `acquireTime` of its Lease. */
+  /** The `acquireTime` of the remote fleet controller's Lease. */
   #leaderSince = ''
   #liveness
-  /** What was read is not older than the last time when this cluster could not be reached. */
+  /** Whether the cache has been synced since the cluster was last unreachable. */
   #isFresh = false
-  /** All of it was read once. */
+  /** Whether the initial list has completed. */
   #isRead = false
-  /** Since when `#isFresh` is false. */
+  /** Monotonic time since which `#isFresh` has been false. */
   #staleMs: number
-  /** The source was started. */
+  /** Whether the informers have been started. */
   #isFollowed = false
-  /** Why its objects could not be read at the last attempt. */
+  /** Why the last attempt to read the cluster's objects failed. */
   #hindrance = { isRefused: false, why: 'their list does not arrive' }
-  /** By path: bytes of the last list or watch. */
+  /** Bytes received in the last list or watch, keyed by request path. */
   readonly #bytes = new Map<string, number>()
   #state = ''
 
-  /** Throws Fault if the credentials cannot be used. */
+  /** Throws OperationalError if the credentials are unusable. */
   constructor(options: OtherClusterOptions) {
     const { access, namespace, clock, log, name } = options
     this.#options = options
@@ -117,14 +133,14 @@ export class OtherCluster {
     supervise(`watching the Lease of the cluster ${name}`, this.#follow())
   }
 
-  /** Why what it says does not count; null: it does, or nobody knows yet. */
+  /** Why the cluster's statuses cannot be used, or null if they can or its state is not known yet. */
   get problem(): MemberProblem | null {
     const { name, clock } = this.#options
     const nowMs = clock.monotonicMs()
     const problem = accessProblem(name, this.#liveness, nowMs)
     if (problem || this.#isFresh) return problem
     const { isRefused, why } = this.#hindrance
-    // An API server that has just started refuses for some seconds.
+    // An API server that has just started denies access for a few seconds.
     const mayPass = nowMs - this.#staleMs < LOST_MS && !(isRefused && !this.#isRead)
     if (mayPass) return null
     const objects = 'GlobalServices and IPAddressPools'
@@ -133,42 +149,45 @@ export class OtherCluster {
       : { code: 'clusterUnreachable', message: `the ${objects} of cluster ${name} cannot be read: ${why}` }
   }
 
-  /** Whether its API server answers. */
+  /** Whether the cluster's API server responds. */
   get isAnswering(): boolean {
     return isAnswering(this.#liveness)
   }
 
-  /** Whether what it says counts. */
+  /** Whether the cluster's fleet controller is alive and the cache is fresh, so that its statuses can be used. */
   get isAlive(): boolean {
     return this.#isFresh && isAlive(this.#liveness, this.#options.clock.monotonicMs())
   }
 
-  /** Whether we know all of its GlobalServices: it can be read, and it has fewer than we store. */
+  /** Whether all of the cluster's GlobalServices are cached: it is alive and below the storage limit. */
   get isFullyRead(): boolean {
     return this.isAlive && this.#said.size < MOST_GLOBAL_SERVICES
   }
 
-  /** Its clock minus ours. */
+  /** Remote clock minus local clock, in ms. */
   get clockMs(): number {
     return this.#liveness.clockMs
   }
 
-  /** Its IPAddressPools, with what is needed to compare them. */
+  /** The cluster's IPAddressPools, trimmed to the fields needed for the overlap check. */
   get pools(): readonly KubeObject[] {
     return [...this.#pools.values()]
   }
 
-  /** All its GlobalServices, `namespace/name`. */
+  /** The `namespace/name` of each of the cluster's GlobalServices. */
   get services(): Iterable<string> {
     return this.#said.keys()
   }
 
-  /** What it says about a GlobalService, `namespace/name`, even if that does not count any more. */
+  /** Returns the cached copy of the GlobalService `namespace/name`, even if the cluster is no longer alive. */
   said(service: string): Said | undefined {
     return this.#said.get(service)
   }
 
-  /** Whether its status of a GlobalService counts. After an outage, its API server has an old one until the leader writes. */
+  /**
+   * Returns whether the cluster's status of a GlobalService is current. After an outage, its API server serves a stale
+   * status until the leader rewrites it.
+   */
   confirms(service: string): boolean {
     return this.#confirmed.has(service)
   }
@@ -199,7 +218,8 @@ export class OtherCluster {
         this.#isFollowed = true
         supervise('reading a cluster', this.#read())
       }
-      // Again each second: an API server that has just started refuses at first, and a follower would pause for seconds.
+      // Retry every second: an API server that has just started denies access at first, and a reflector would back off
+      // for several seconds.
       const isDoubtful = !wasAnswering || !this.#isFresh
       if (reading.ok && this.#isRead && isDoubtful) supervise('reading a cluster again', this.#refresh())
       this.#compare()
@@ -207,7 +227,7 @@ export class OtherCluster {
     }
   }
 
-  /** What it says may have changed while it could not be reached, and the watches may be dead. */
+  /** Relists the cluster's objects. They may have changed while it was unreachable, and the watches may be dead. */
   async #refresh(): Promise<void> {
     if (this.#isFresh) this.#staleMs = this.#options.clock.monotonicMs()
     this.#isFresh = false
@@ -231,7 +251,10 @@ export class OtherCluster {
     }
   }
 
-  /** Asked before anything is followed, so that no error is repeated, and while nothing arrives, to know why. */
+  /**
+   * Returns whether the cluster's GlobalServices and pools can be listed, and records the error if not. It runs before
+   * the informers start, to avoid repeated errors, and while the cache is stale, to find the cause.
+   */
   async #mayRead(): Promise<boolean> {
     const { signal } = this.#closing
     const { namespace } = this.#options
@@ -271,7 +294,10 @@ export class OtherCluster {
     this.#tell(null)
   }
 
-  /** What counts goes on counting while the next leader takes over. */
+  /**
+   * Updates whether a GlobalService's status is confirmed. A confirmed status stays confirmed while the next leader
+   * takes over.
+   */
   #confirm(key: string): void {
     const said = this.#said.get(key)
     if (!said || !this.isAlive) this.#confirmed.delete(key)
@@ -297,7 +323,7 @@ export class OtherCluster {
     const before = this.#pools.get(name)
     if (isGone) this.#pools.delete(name)
     else this.#pools.set(name, object)
-    // Its status changes with each address that is given out.
+    // The status of a pool changes with each allocation, so status-only updates are ignored.
     if (!isGone && isDeepStrictEqual(comparedIn(before), comparedIn(object))) return
     this.#tell(null)
     if (isGone || listAt(object.spec, 'addresses').length < MOST_RANGES) return
@@ -312,7 +338,11 @@ export class OtherCluster {
 
 const REFUSALS: ReadonlySet<string> = new Set(['unauthorized', 'forbidden', 'notFound'])
 
-/** What is kept of an object: nothing that can be long. Of the spec of a GlobalService, it is the fingerprints, and what has names. */
+/**
+ * Trims a remote GlobalService or IPAddressPool to fields of bounded size before it is cached. A GlobalService keeps
+ * its spec fingerprints, and its spec only if that has hostnames and is small. Returns null if the object's name is too
+ * long.
+ */
 export function partOf(object: KubeObject): KubeObject | null {
   const { apiVersion, kind, metadata, spec, status } = object
   const { namespace, name, resourceVersion = '', annotations } = metadata
@@ -327,12 +357,12 @@ export function partOf(object: KubeObject): KubeObject | null {
       status: briefStatus(status),
     }
   }
-  // With the types that are expected: nobody has checked these objects.
+  // Remote objects are unvalidated, so only values of the expected type are kept.
   const ranges = listAt(spec, 'addresses').filter((text) => typeof text === 'string' && text.length <= LONGEST_RANGE)
   return { ...part, spec: { addresses: ranges.slice(0, MOST_RANGES) } }
 }
 
-/** Reads a GlobalService that `partOf` has trimmed. Its spec is stored only with `keepsSpec`. */
+/** Parses a GlobalService that `trimRemoteObject` has trimmed. Its spec is stored only if `keepsSpec` is true. */
 export function parseSaid(object: KubeObject, keepsSpec: boolean): Said {
   const { spec, status } = object
   const named = keepsSpec ? fieldAt(spec, 'named') : undefined
@@ -344,7 +374,10 @@ export function parseSaid(object: KubeObject, keepsSpec: boolean): Said {
   }
 }
 
-/** What the cluster says of itself, and of the others only their health. */
+/**
+ * Trims a remote status to what the cluster reports about itself, plus the health that it observes for the other
+ * members.
+ */
 function briefStatus(status: unknown): unknown {
   const said = reportOf(status)
   if (!said) return null
@@ -357,7 +390,10 @@ function briefStatus(status: unknown): unknown {
   return { ...brief, leaderSince: since.length <= LONGEST_TIME ? since : '' }
 }
 
-/** Errors get the name of the cluster, unless its problem is known. That it does not answer is said elsewhere. */
+/**
+ * Returns a logger that prefixes messages with the cluster name. Everything is demoted to debug level, except errors
+ * while the cluster has no known problem, because connectivity changes are logged elsewhere.
+ */
 function logOf(name: string, log: Log, isTroubled: () => boolean): Log {
   const quietly: Log['info'] = (msg, fields) => log.debug?.(`cluster ${name}: ${msg}`, fields)
   const error: Log['error'] = (msg, fields) => {

@@ -11,7 +11,7 @@ import { ClusterStates } from '../cluster-states.ts'
 import { hear } from './hear.ts'
 import { OtherClusters } from './other-clusters.ts'
 
-/** Time passes five times as fast, except for the time limits of requests. */
+/** A clock that runs five times as fast. Request timeouts are not affected. */
 const hurried: Clock = {
   monotonicMs: () => systemClock.monotonicMs() * 5,
   wallMs: () => systemClock.wallMs(),
@@ -25,7 +25,7 @@ const refusal =
   (response) =>
     response.writeHead(status).end(JSON.stringify({ kind: 'Status', message: 'no' }))
 
-/** A list without end, except for who asks for one object. */
+/** Streams an endless list, except for requests with `limit=1`. */
 const endless: Answer = (response) => {
   if (response.req.url?.includes('limit=1')) return listed(response)
   const items = Buffer.from(`{"metadata":{"name":"p"},"spec":{"addresses":["${'x'.repeat(1000)}"]}},`.repeat(1000))
@@ -36,7 +36,10 @@ const endless: Answer = (response) => {
   send()
 }
 
-/** An API server whose Lease is renewed all the time. `answer` is for lists of this resource; others are empty. */
+/**
+ * Starts a fake API server whose Lease is always freshly renewed. `handler` serves lists of `resource`; all other lists
+ * are empty.
+ */
 async function cluster(resource: string, answer: Answer) {
   const broken = { answer }
   const server = createServer(({ url = '' }: IncomingMessage, response) => {
@@ -66,24 +69,42 @@ function secretFor(url: string): KubeObject {
 async function until(holds: () => boolean): Promise<void> {
   const endMs = performance.now() + 20_000
   while (!holds()) {
-    assert.ok(performance.now() < endMs, `this never came true: ${String(holds)}`)
+    assert.ok(performance.now() < endMs, `timed out waiting for ${String(holds)}`)
     await sleep(20)
   }
 }
 
 const CASES: readonly (readonly [string, string, Answer, string, RegExp])[] = [
   [
-    'pools are refused',
+    'listing pools is forbidden',
     'ipaddresspools',
     refusal(403),
     'credentialsRefused',
     /does not let us read .+: no \(status 403\)$/,
   ],
-  ['pools are an error', 'ipaddresspools', refusal(500), 'clusterUnreachable', /cannot be read: no \(status 500\)$/],
-  ['pools never arrive', 'ipaddresspools', () => {}, 'clusterUnreachable', /cannot be read: nothing came for 1 s$/],
-  ['pools never end', 'ipaddresspools', endless, 'clusterUnreachable', /cannot be read: it sends more than 16 MiB$/],
   [
-    'GlobalServices are an error',
+    'listing pools fails with status 500',
+    'ipaddresspools',
+    refusal(500),
+    'clusterUnreachable',
+    /cannot be read: no \(status 500\)$/,
+  ],
+  [
+    'listing pools gets no response',
+    'ipaddresspools',
+    () => {},
+    'clusterUnreachable',
+    /cannot be read: nothing came for 1 s$/,
+  ],
+  [
+    'the list of pools never ends',
+    'ipaddresspools',
+    endless,
+    'clusterUnreachable',
+    /cannot be read: it sends more than 16 MiB$/,
+  ],
+  [
+    'listing GlobalServices fails with status 500',
     'globalservices',
     refusal(500),
     'clusterUnreachable',
@@ -91,7 +112,7 @@ const CASES: readonly (readonly [string, string, Answer, string, RegExp])[] = [
   ],
 ]
 
-test('a cluster whose Lease lives, but whose objects cannot be read, delays no decision for ever', {
+test('RemoteClusterManager does not block reconciling on a cluster whose Lease is renewed but whose objects are unreadable', {
   concurrency: true,
 }, async (t) => {
   const check = async ([, resource, answer, code, message]: (typeof CASES)[number]) => {
@@ -117,7 +138,7 @@ test('a cluster whose Lease lives, but whose objects cannot be read, delays no d
   await Promise.all(CASES.map((one) => t.test(one[0], () => check(one))))
 })
 
-test('a cluster without the GlobalService gets no more clients: somebody else there may have the address now', async () => {
+test('readRemoteMemberStatuses drops the address of a cluster without the GlobalService, because it may have been reassigned', async () => {
   const { server, url } = await cluster('globalservices', listed)
   const common = { self: 'a', namespace: 'metallb-system', clock: hurried, log: createLog('none') }
   const others = new OtherClusters({ ...common, onChange: () => {} })
@@ -127,7 +148,7 @@ test('a cluster without the GlobalService gets no more clients: somebody else th
   const addresses = () => hear({ others, borders }, asked, ['b']).addresses.get('b')
   try {
     others.take([{ type: 'applied', object: secretFor(url) }])
-    assert.deepEqual(addresses(), known, 'as long as nobody knows')
+    assert.deepEqual(addresses(), known, 'the last known address must be kept until the cluster is read')
     await until(() => others.get('b')?.isAlive === true)
     assert.deepEqual(addresses(), [])
   } finally {

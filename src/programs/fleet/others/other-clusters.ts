@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The other clusters, from the Secrets with their kubeconfigs. A changed Secret connects again, and the former connection
- * stays in use until the new one works. A Secret that cannot be used disturbs no other.
+ * Manages the connections to remote clusters, based on the Secrets with their kubeconfigs. A changed Secret causes a
+ * reconnect, and the old connection stays in use until the new one works. An unusable Secret does not affect the
+ * others.
  */
 import type { MemberProblem } from '../../../fleet/problems.ts'
 import { isName } from '../../../fleet/report.ts'
@@ -12,40 +13,41 @@ import { supervise } from '../../../lib/supervise.ts'
 import { textAt } from '../../../lib/unchecked.ts'
 import { OtherCluster, type OtherClusterOptions } from './other-cluster.ts'
 
-/** On a Secret: the name of the cluster that its kubeconfig leads to. */
+/** Label on a kubeconfig Secret whose value is the name of the cluster that it connects to. */
 export const CLUSTER_LABEL = 'fleet.metallb.io/cluster'
-/** On such a Secret: the addresses of the DNS server of that cluster. */
+/** Annotation on a kubeconfig Secret with the addresses of that cluster's DNS server. */
 const NAME_SERVER = 'fleet.metallb.io/name-server'
 const KEY = 'kubeconfig'
-/** That of a context that names none. */
+/** Namespace of a kubeconfig context that does not specify one. */
 const DEFAULT_NAMESPACE = 'default'
 
 export type OtherClustersOptions = Omit<OtherClusterOptions, 'name' | 'access'> &
   Readonly<{
-    /** Name of our own cluster, whose Secret is ignored: people apply the same Secrets everywhere. */
+    /** Name of the local cluster. Its Secret is ignored, because users apply the same Secrets to all clusters. */
     self: string
   }>
 
-/** What decisions read of the remote clusters. Simulations implement it without API servers. */
+/** Read-only view of the remote clusters that the reconciler uses. Simulations implement it without API servers. */
 export type RemoteClusters = Pick<OtherClusters, 'names' | 'isSettled' | 'services' | 'problemOf'> &
   Readonly<{
     get(name: string): Pick<OtherCluster, 'said' | 'confirms' | 'isAlive' | 'isAnswering' | 'clockMs' | 'pools'> | null
   }>
 
 type Link = {
-  /** Secret and kubeconfig that were used last. */
+  /** Name and kubeconfig of the Secret that was used last. */
   source: string
-  /** Its annotation with the addresses of the DNS server. */
+  /** The Secret's annotation with the addresses of the DNS server. */
   nameServer?: string
-  /** Why the Secret cannot be used. */
+  /** Why the Secret is unusable, or null if it is usable. */
   flaw: MemberProblem | null
   current: OtherCluster | null
-  /** Replaces `current` as soon as it works, or `current` does not. */
+  /** A new connection that replaces `current` as soon as it works, or as soon as `current` fails. */
   next: OtherCluster | null
-  /** The cluster was read, or could not be. */
+  /** Whether the cluster has been read or found unreadable. */
   isSettled: boolean
 }
 
+/** Maintains one connection per remote cluster for which a kubeconfig Secret exists. */
 export class OtherClusters {
   readonly #options: OtherClustersOptions
   readonly #secrets = new Map<string, KubeObject>()
@@ -55,32 +57,32 @@ export class OtherClusters {
     this.#options = options
   }
 
-  /** Names of all other clusters, sorted. */
+  /** Sorted names of all remote clusters. */
   get names(): readonly string[] {
     return [...this.#links.keys()].toSorted()
   }
 
-  /** By cluster, sorted: what its Secret says about the addresses of its DNS server. */
+  /** DNS server addresses from each cluster's Secret, keyed and sorted by cluster name. */
   get nameServers(): ReadonlyMap<string, string> {
     return new Map(this.names.map((name) => [name, this.#links.get(name)?.nameServer ?? '']))
   }
 
-  /** Whether each of them was read, or cannot be. */
+  /** Whether every remote cluster has been read or found unreadable. */
   get isSettled(): boolean {
     return this.#links.values().every((link) => link.isSettled)
   }
 
-  /** Null: it cannot be used, or there is none. */
+  /** Returns the connection to a remote cluster, or null if there is none or its Secret is unusable. */
   get(name: string): OtherCluster | null {
     return this.#links.get(name)?.current ?? null
   }
 
-  /** All that they have, by `namespace/name`. */
+  /** The `namespace/name` of every GlobalService in any remote cluster. */
   get services(): ReadonlySet<string> {
     return new Set(this.#links.values().flatMap(({ current }) => current?.services ?? []))
   }
 
-  /** Why the cluster cannot be read; null: it can, or nobody knows yet. */
+  /** Returns why a remote cluster cannot be read, or null if it can or its state is not known yet. */
   problemOf(name: string): MemberProblem | null {
     const link = this.#links.get(name)
     if (link) return link.flaw ?? link.next?.problem ?? link.current?.problem ?? null
@@ -88,7 +90,7 @@ export class OtherClusters {
     return { code: 'clusterUnreachable', message }
   }
 
-  /** Takes events of Secrets with the label. */
+  /** Applies watch events of the Secrets that have the cluster label. */
   take(events: readonly ObjectEvent[]): void {
     const touched = new Set<string>()
     for (const { type, object } of events) {
@@ -104,7 +106,10 @@ export class OtherClusters {
     for (const cluster of this.#links.keys()) this.#drop(cluster)
   }
 
-  /** Of several Secrets for a cluster, the first by name counts. */
+  /**
+   * Connects to, reconnects to or drops a cluster to match its Secret. If it has several Secrets, the first by name is
+   * used.
+   */
   #look(cluster: string): void {
     const secrets = [...this.#secrets.values()].filter((secret) => clusterOf(secret) === cluster)
     const [secret] = secrets.toSorted((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1))

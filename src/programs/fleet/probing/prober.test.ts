@@ -12,7 +12,7 @@ const CHECK: HealthCheck = {
   passes: 2,
   fails: 3,
 }
-/** No connection is opened to it, so the probe fails at once, in simulated time. */
+/** An invalid probe address. No connection is opened, so the probe fails immediately in simulated time. */
 const NOWHERE = 'nowhere'
 
 function members(count: number, check: HealthCheck = CHECK): Map<string, ProbedMember> {
@@ -27,7 +27,7 @@ function scene() {
 }
 
 for (const count of [10, 100, 2000]) {
-  test(`the first probes of ${count} members spread evenly over the interval`, async () => {
+  test(`MemberHealthProber spreads the first probes of ${count} members evenly over the interval`, async () => {
     const { clock, changes, prober } = scene()
     prober.set(members(count))
     await clock.advance(5050)
@@ -42,7 +42,7 @@ for (const count of [10, 100, 2000]) {
   })
 }
 
-test('a member is down after three failures, and each one comes an interval after the last', async () => {
+test('MemberHealthProber marks a member down after three failed probes, one interval apart', async () => {
   const { clock, changes, prober } = scene()
   prober.set(members(1))
   await clock.advance(20_000)
@@ -53,7 +53,7 @@ test('a member is down after three failures, and each one comes an interval afte
   assert.deepEqual({ health, why }, { health: 'down', why: `'${NOWHERE}' is no IP address with a port` })
 })
 
-test('with an interval of an hour, the first probe comes within seconds, and so it does when the interval becomes shorter', async () => {
+test('MemberHealthProber probes within seconds of adding a member with a 1 h interval, and of shortening the interval', async () => {
   const { clock, changes, prober } = scene()
   prober.set(members(3, { ...CHECK, intervalMs: 3_600_000 }))
   await clock.advance(5050)
@@ -66,7 +66,7 @@ test('with an interval of an hour, the first probe comes within seconds, and so 
   )
 })
 
-test('members that stay keep what was seen, others are forgotten', async () => {
+test('MemberHealthProber keeps the history of remaining members and drops that of removed ones', async () => {
   const { clock, prober } = scene()
   prober.set(members(2))
   await clock.advance(20_000)
@@ -77,7 +77,7 @@ test('members that stay keep what was seen, others are forgotten', async () => {
 })
 
 for (const attackers of [1, 20]) {
-  test(`Prober: hanging probes of ${attackers} other tenants delay no probe of a tenant`, async () => {
+  test(`MemberHealthProber does not delay a tenant's probes while those of ${attackers} other tenants hang`, async () => {
     const clock = new SimClock()
     const started = { hanging: 0, healthy: 0 }
     const prober = new Prober({

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Probes the members of GlobalServices, each at its own moment in its interval.
+ * Runs the health checks of GlobalService members, spread evenly over their intervals.
  *
- * One timer starts the probes of many members: 400 probes a second take twice the processor time if the process wakes up
- * for each of them. The number of probes at once is limited. Members whose last probe was slow have a limit of their own,
- * so that they delay no others. Tenants get free places round-robin, and each has a few places beyond these limits.
+ * One timer starts the probes of many members, because 400 probes a second cost twice the CPU time if the process wakes
+ * up for each one. Concurrency is limited. Members whose last probe was slow have a separate limit, so that they do not
+ * delay the others. Free slots go to tenants round-robin, and each tenant has a few reserved slots beyond these limits.
  */
 
 import type { HealthCheck } from '../../../fleet/global-service.ts'
@@ -15,19 +15,22 @@ import { FairQueue, TenantQuota } from '../../../lib/fair-share.ts'
 import { formatIp } from '../../../lib/ip.ts'
 import { placeOf } from '../../flags/flag.ts'
 
-/** What is probed of one member: at most a few places, tried in turn after a failure. */
+/** The health check of one member cluster and its few probe addresses. After a failure, the next address is tried. */
 export type ProbedMember = Readonly<{
   check: HealthCheck
-  /** `ip:port`, IPv6 in brackets. */
+  /** Addresses to probe, as `ip:port` with IPv6 in brackets. */
   places: readonly string[]
-  /** Who can make these probes hang, such as a namespace or a remote cluster. */
+  /**
+   * The party that can make these probes hang, such as a namespace or a remote cluster. Concurrency is shared fairly
+   * among tenants.
+   */
   tenant: string
 }>
 
 export type ProberOptions = Readonly<{
   clock: Clock
   random(): number
-  /** The health of a member, or the reason of its failure, has changed. */
+  /** Called when a member's health or failure reason changes. */
   onChange(key: string): void
   /** Replaces the real probe in tests. */
   probe?: typeof probePlace
@@ -38,36 +41,43 @@ type Probed = {
   member: ProbedMember
   sighting: Sighting
   dueMs: number
-  /** Number of failed probes; each one moves on to the next place. */
+  /** Total number of failed probes. Each failure advances to the next probe address. */
   failures: number
   isRunning: boolean
-  /** Its last probe took SLOW_MS, or its whole time limit. */
+  /** Whether the last probe took at least SLOW_PROBE_MS or timed out. */
   isSlow: boolean
 }
 
 const TICK_MS = 50
-/** The first probe of a member comes within this time, even if its interval is longer. */
+/** Maximum delay before a member's first probe, even if its interval is longer. */
 const FIRST_MS = 5000
-/** Points that are this part of a circle apart spread evenly, however many there are: it is the golden ratio. */
+/**
+ * Phase increment between members, as a fraction of the interval. The golden ratio spreads any number of members
+ * evenly.
+ */
 const STEP = (Math.sqrt(5) - 1) / 2
 const SLOW_MS = 1000
-/** For the slow members together, and for the others together. */
+/** Maximum number of concurrent health probes. It applies separately to slow members and to all others. */
 export const MOST_AT_ONCE = 500
-/** A tenant may run this many slow probes, and as many others, even if other tenants have used up MOST_AT_ONCE. */
+/**
+ * Number of slow probes, and of other probes, that a tenant may run even if other tenants have exhausted
+ * MAX_CONCURRENT_PROBES.
+ */
 export const RESERVED_PROBES_PER_TENANT = 10
 const PACES = ['quick', 'slow'] as const
 
+/** Schedules the health checks of all GlobalService members and records their results. */
 export class Prober {
   readonly #options: ProberOptions
   readonly #probed = new Map<string, Probed>()
-  /** Members whose probe is due, in the order in which they get a place. */
+  /** Members whose probe is due, in the order in which they get a slot. */
   readonly #waiting = { slow: new FairQueue<Probed>(), quick: new FairQueue<Probed>() }
   readonly #reserved = {
     slow: new TenantQuota(RESERVED_PROBES_PER_TENANT),
     quick: new TenantQuota(RESERVED_PROBES_PER_TENANT),
   }
   readonly #taken = { slow: 0, quick: 0 }
-  /** Where in its interval the next new member is probed, as a part of 1. */
+  /** Offset of the next new member's probes within its interval, from 0 to 1. */
   #phase: number
   #timer: Timer | null = null
 
@@ -77,8 +87,8 @@ export class Prober {
   }
 
   /**
-   * Probes exactly these members, by any unique key; members that stay keep what was seen. One without places is not
-   * probed.
+   * Replaces the set of probed members, which may have any unique keys. Members that remain keep their probe history. A
+   * member without probe addresses is not probed.
    */
   set(members: ReadonlyMap<string, ProbedMember>): void {
     for (const [key, probed] of this.#probed) {
@@ -90,12 +100,12 @@ export class Prober {
     if (this.#probed.size > 0) this.#timer ??= this.#nextTick()
   }
 
-  /** What was seen of a member; undefined: it is not probed. */
+  /** Returns the probe history of a member, or undefined if it is not probed. */
   sighting(key: string): Sighting | undefined {
     return this.#probed.get(key)?.sighting
   }
 
-  /** Ends all probes. The results of running ones are ignored. */
+  /** Stops probing. The results of probes in progress are ignored. */
   close(): void {
     this.set(new Map())
     this.#timer?.cancel()
@@ -133,11 +143,11 @@ export class Prober {
 
   #findDue(nowMs: number): void {
     for (const probed of this.#probed.values()) {
-      // A probe that is due waits for the running one. To skip it would double the time until a hanging member is down
+      // A due probe waits for the running one. Skipping it would double the time until a hanging member is marked down
       // whenever the timeout equals the interval.
       if (nowMs < probed.dueMs || probed.isRunning) continue
       const { intervalMs } = probed.member.check
-      // At the same moment of a later interval, however late we are.
+      // Keep the member's phase within the interval, however late this tick is.
       probed.dueMs += (Math.floor((nowMs - probed.dueMs) / intervalMs) + 1) * intervalMs
       this.#waiting[probed.isSlow ? 'slow' : 'quick'].add(probed.member.tenant, probed)
     }
@@ -173,7 +183,7 @@ export class Prober {
     const before = probed.sighting
     probed.sighting = afterProbe(before, outcome, { ...probed.member.check, nowMs: this.#options.clock.wallMs() })
     const { health, why, isSilent } = probed.sighting
-    // A single failure of a member that stays up is no news.
+    // A single failure of a member that stays up does not need a reconcile.
     const isNews = health !== before.health || isSilent !== before.isSilent || (health !== 'up' && why !== before.why)
     if (isNews) this.#options.onChange(probed.key)
   }

@@ -7,18 +7,21 @@ export type WitnessOptions = Readonly<{
   address: string
   port: number
   clock: Clock
-  /** `isReached` has changed. */
+  /** Called when `isReached` changes. */
   onChange(): void
 }>
 
 const INTERVAL_MS = 1000
-/** Failures in a row until the witness counts as not reached. */
+/** Number of consecutive failures after which the witness is considered unreachable. */
 const FAILS = 2
 
-/** Whether the witness answers: a TCP connect that is accepted or refused. */
+/**
+ * Probes the witness, an address outside all clusters, once a second to detect isolation. A TCP connection that is
+ * accepted or refused shows that it is reachable.
+ */
 export class Witness {
   readonly #options: WitnessOptions
-  /** In a row. It is not reached before its first answer. */
+  /** Number of consecutive failures. The witness is considered unreachable until its first response. */
   #failures = FAILS
   #timer: Timer | null
 

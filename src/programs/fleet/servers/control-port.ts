@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Connects to the control port of a Pod of PowerDNS or HAProxy, by TLS with a certificate on both sides. */
+/** Connects to the control port of a PowerDNS or HAProxy Pod with mutual TLS. */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls'
@@ -7,29 +7,41 @@ import { CONTROL_NAME } from '../../../lib/control-keys.ts'
 import { Fault, reasonOf } from '../../../lib/fault.ts'
 import { readText } from '../../../lib/read-text.ts'
 
-/** As in the file control.cfg of the chart. */
+/** TCP port on which PowerDNS and HAProxy Pods accept configuration. It must match control.cfg in the chart. */
 export const CONTROL_PORT = 17_473
-/** Room for a zone with 100,000 records, or for 500 ports of the balancer. */
+/** Maximum size of a response in MiB. It fits a zone with 100,000 records, or 500 balancer ports. */
 const MOST_ANSWER_MIB = 32
 
+/** Opens mutually authenticated TLS connections to the control port of one PowerDNS or HAProxy Pod. */
 export class ControlPort {
   readonly #host: string
   readonly #directory: string
-  /** Making the context takes longer than a request, and so does a handshake without the last session. */
+  /**
+   * Cached TLS context and session. Creating a context takes longer than a request, and so does a handshake without
+   * session resumption.
+   */
   #context: { readonly files: string; readonly made: SecureContext; session?: Buffer } | undefined
 
-  /** `host` is the IP address of the Pod. `directory` has the keys, which are read for each connection, so they may change. */
+  /**
+   * `host` is the IP address of the Pod. `directory` contains the keys, which are read for each connection so that they
+   * can be rotated.
+   */
   constructor(host: string, directory: string) {
     this.#host = host
     this.#directory = directory
   }
 
-  /** Returns a file of the Secret with the keys. Throws Fault `noControlKeys`. */
+  /**
+   * Returns the content of a file in the mounted Secret with the control keys. Throws OperationalError `noControlKeys`.
+   */
   async key(name: string): Promise<string> {
     return await readFile(join(this.#directory, name), 'utf8').catch((thrown: unknown) => this.#refuse(thrown))
   }
 
-  /** What is written to the socket is only sent to a server that has shown its certificate. Throws Fault `noControlKeys`. */
+  /**
+   * Opens a TLS connection to the control port. Data written to the socket is sent only after the server's certificate
+   * is verified. Throws OperationalError `noControlKeys`.
+   */
   async open(): Promise<TLSSocket> {
     const [own, ca] = await Promise.all([this.key('fleet.pem'), this.key('server.crt')])
     try {
@@ -55,14 +67,17 @@ export class ControlPort {
   }
 }
 
-/** Reads an answer of a Pod, into which a stranger may have broken. Throws Fault if it is too long, and what the stream throws. */
+/**
+ * Reads the response of a PowerDNS or HAProxy Pod, which may be compromised. Throws OperationalError if it exceeds 32
+ * MiB, and propagates stream errors.
+ */
 export async function answerIn(stream: AsyncIterable<unknown>): Promise<string> {
   const answer = await readText(stream, MOST_ANSWER_MIB * 2 ** 20)
   if (answer === null) throw new Fault({ code: 'tooLong' }, `its answer is larger than ${MOST_ANSWER_MIB} MiB`)
   return answer
 }
 
-/** Says in words why a connection to a control port has failed. */
+/** Returns a human-readable message for a failed control port connection, with a remediation for certificate errors. */
 export function controlFailureOf(thrown: unknown): string {
   const reason = reasonOf(thrown)
   const isOfKeys = /certificate|alert unknown ca|alert decrypt error/.test(reason)

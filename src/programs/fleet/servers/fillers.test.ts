@@ -29,15 +29,15 @@ function scene(...given: readonly Pod[]) {
 
 const NONE = 'none of its Pods runs'
 const CASES: readonly (readonly [name: string, complaint: string, ...pods: Pod[]])[] = [
-  ['all Pods work', '', [READY, ''], [UNREADY, '']],
-  ['a Pod with clients fails', 'Pod p1 (10.0.0.1): no', [READY, ''], [READY, 'no']],
-  ['a Pod without clients fails', '', [READY, ''], [UNREADY, 'no']],
-  ['the only Pod fails, and is not ready', 'Pod p0 (10.0.0.1): no', [UNREADY, 'no']],
-  ['no Pod has an address', NONE, [{}, '']],
-  ['the only Pod has ended', NONE, [{ ...UNREADY, phase: 'Failed' }, '']],
+  ['reports no failure if all Pods work', '', [READY, ''], [UNREADY, '']],
+  ['reports the failure of a ready Pod', 'Pod p1 (10.0.0.1): no', [READY, ''], [READY, 'no']],
+  ['ignores the failure of an unready Pod while another Pod works', '', [READY, ''], [UNREADY, 'no']],
+  ['reports the failure of the only Pod even if it is unready', 'Pod p0 (10.0.0.1): no', [UNREADY, 'no']],
+  ['reports a failure if no Pod has an IP address', NONE, [{}, '']],
+  ['reports a failure if the only Pod has terminated', NONE, [{ ...UNREADY, phase: 'Failed' }, '']],
 ]
 for (const [name, complaint, ...pods] of CASES) {
-  test(`the complaint if ${name}`, async () => {
+  test(`PodSyncerSet ${name}`, async () => {
     const { clock, fillers } = scene(...pods)
     await clock.advance(2900)
     assert.equal(fillers.complaint, '')
@@ -46,7 +46,7 @@ for (const [name, complaint, ...pods] of CASES) {
   })
 }
 
-test('fillers come and go with Pods and their addresses, and a replica that follows has none', async () => {
+test('PodSyncerSet creates and closes syncers as Pods and their IPs change, and has none on a follower replica', async () => {
   const { clock, set, state, fillers } = scene([READY, ''], [READY, ''])
   const after = async (change: () => void) => {
     change()

@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Keeps a filler for each Pod of PowerDNS or HAProxy, so that a Pod which hangs delays no other Pod. */
+/** Runs one syncer for each PowerDNS or HAProxy Pod, so that a hanging Pod does not delay the others. */
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import { ControlPort } from './control-port.ts'
 import type { ServerPod } from './server-pods.ts'
 
-/** Brings what was decided into one Pod. */
+/** Pushes the desired configuration to one PowerDNS or HAProxy Pod. */
 export type Filler = Readonly<{
-  /** Why its last attempt has failed; '': it has not. */
+  /** Why the last sync failed, or '' if it succeeded. */
   failure: string
-  /** The Pod keeps what it has. */
+  /** Stops syncing. The Pod keeps its current configuration. */
   close(): void
 }>
 
-/** The Pods of one Deployment. */
+/** Provides the Pods of the PowerDNS or HAProxy Deployment and the keys to connect to them. */
 export type Servers = Readonly<{
-  /** Null: another replica of the fleet controller fills them. */
+  /** Returns the Pods, or null if another fleet controller replica syncs them. */
   pods(): readonly ServerPod[] | null
-  /** Has the keys of their control ports. */
+  /** Directory with the keys for the Pods' control ports. */
   keyDirectory: string
 }>
 
@@ -24,19 +24,20 @@ type FillersOptions<F> = Readonly<{
   servers: Servers
   open(port: ControlPort): F
   clock: Clock
-  /** `complaint` begins or ends. */
+  /** Called when `persistentFailure` is set or cleared. */
   onChange(): void
 }>
 
 const LOOK_MS = 100
-/** A server that starts again needs some time. Before that, a failure is no news. */
+/** Time for which a sync may fail before it is reported, because a restarting server needs some time. */
 const PATIENCE_MS = 3000
 
+/** Creates and closes a syncer for each Pod of a Deployment, and reports sync failures that persist. */
 export class Fillers<F extends Filler> {
-  /** Why clients may not get what was decided; '': they do, or the failure is new. */
+  /** Why clients may be served an outdated configuration, or '' if syncing works or has failed only briefly. */
   complaint = ''
   readonly #options: FillersOptions<F>
-  /** By name and address of the Pod. */
+  /** Syncers, keyed by Pod name and address. */
   readonly #open = new Map<string, F>()
   #failingSinceMs: number | null = null
   #timer: Timer
@@ -84,7 +85,10 @@ export class Fillers<F extends Filler> {
   }
 }
 
-/** A Pod that is not ready, such as that of a lost node, has no clients. It only matters if no other Pod works. */
+/**
+ * Returns the sync failure to report, or '' if there is none. An unready Pod, such as one on a lost node, has no
+ * clients, so its failure matters only if no other Pod works.
+ */
 function worstOf(pods: readonly Readonly<{ isReady: boolean; why: string }>[]): string {
   const failing = pods.filter(({ why }) => why !== '')
   if (failing.length < pods.length) return failing.find(({ isReady }) => isReady)?.why ?? ''

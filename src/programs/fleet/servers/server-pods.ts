@@ -1,27 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Where the Pods of PowerDNS and HAProxy are. What was last known stays while the API server is away. */
+/**
+ * Caches the addresses of the PowerDNS and HAProxy Pods. The last known state is kept while the API server is
+ * unavailable.
+ */
 import { parseIp } from '../../../lib/ip.ts'
 import { conditionOf, type ObjectEvent } from '../../../lib/object.ts'
 import { textAt } from '../../../lib/unchecked.ts'
 
-/** Of these Pods; its value is `dns` or `balancer`. */
+/** Label that identifies PowerDNS Pods (value `dns`) and HAProxy Pods (value `balancer`). */
 export const SERVER_LABEL = 'fleet.metallb.io/server'
 
 export type ServerPod = Readonly<{
   name: string
-  /** Its IP address. */
+  /** IP address of the Pod. */
   host: string
-  /** Clients are sent to it, and it is not about to end. */
+  /** Whether the Pod is ready and not terminating. */
   isReady: boolean
 }>
 
-/** The address of such a Pod may belong to another one by now. */
+/** Phases of terminated Pods, whose IP address may already belong to another Pod. */
 const ENDED: ReadonlySet<string> = new Set(['Succeeded', 'Failed'])
 
+/** Cache of the running PowerDNS and HAProxy Pods. */
 export class ServerPods {
   readonly #pods = new Map<string, ServerPod & Readonly<{ server: string }>>()
 
-  /** Takes changes of objects of any kind. */
+  /** Applies watch events, ignoring kinds other than Pod. */
   take(events: readonly ObjectEvent[]): void {
     for (const { type, object } of events) {
       if (object.kind !== 'Pod') continue
@@ -34,7 +38,10 @@ export class ServerPods {
     }
   }
 
-  /** Also those that are not ready: a Pod becomes ready by what we tell it. */
+  /**
+   * Returns the PowerDNS or HAProxy Pods. Unready Pods are included, because a Pod becomes ready only after it is
+   * configured.
+   */
   of(server: 'dns' | 'balancer'): readonly ServerPod[] {
     return [...this.#pods.values()].filter((pod) => pod.server === server)
   }

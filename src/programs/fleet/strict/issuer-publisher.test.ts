@@ -24,7 +24,7 @@ function open() {
   return { clock, scene, publisher: new IssuerPublisher({ ...options, issuer: 'ours', leads: () => scene.leads }) }
 }
 
-test('IssuerPublisher writes after the first list, and repeats the write until the watch confirms it', async () => {
+test('PermitIssuerPublisher writes after the initial list, and retries until the watch confirms the write', async () => {
   const { clock, scene, publisher } = open()
   publisher.reconcile()
   assert.equal(scene.written.length, 0)
@@ -35,7 +35,7 @@ test('IssuerPublisher writes after the first list, and repeats the write until t
   assert.deepEqual([scene.written, publisher.isPublished], [['ours', 'ours'], true])
 })
 
-test('IssuerPublisher repairs a ConfigMap that was overwritten or deleted, but only as the leader', () => {
+test('PermitIssuerPublisher repairs an overwritten or deleted ConfigMap, but only as the leader', () => {
   for (const event of [createEvent('former'), createEvent('ours', 'deleted')]) {
     const { scene, publisher } = open()
     scene.leads = false

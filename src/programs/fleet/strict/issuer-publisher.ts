@@ -10,15 +10,24 @@ import { ISSUER_CONFIG_MAP, readIssuer, writeIssuer } from '../../daemon/permit-
 
 const RETRY_MS = 1000
 
-/** `issuer` names this replica, as `issuerText` formats it. */
+/**
+ * Options of the permit issuer publisher. `issuer` is this replica's address and key, as formatted by
+ * `formatPermitIssuer`.
+ */
 export type IssuerPublisherOptions = Place & Readonly<{ issuer: string; leads(): boolean; clock: Clock; log: Log }>
 
-/** Keeps the leader's address and key in the ConfigMap that speakers watch, also after a late write of a former leader. */
+/**
+ * Keeps the leader's address and public key in the ConfigMap that speakers watch, and repairs it after a late write by
+ * a former leader.
+ */
 export class IssuerPublisher {
   readonly #options: IssuerPublisherOptions
   readonly #faults: FaultLog
   readonly #closing = new AbortController()
-  /** The issuer in the ConfigMap; null before the first list. Until then this replica could not answer any speaker. */
+  /**
+   * The issuer in the ConfigMap, or null before the initial list. Until then this replica cannot respond to any
+   * speaker.
+   */
   #stored: string | null = null
   #isWriting = false
 
@@ -30,19 +39,22 @@ export class IssuerPublisher {
     )
   }
 
-  /** Whether the ConfigMap sends the speakers to this replica. */
+  /** Whether the ConfigMap directs the speakers to this replica. */
   get isPublished(): boolean {
     return this.#stored === this.#options.issuer
   }
 
-  /** Takes each batch of events about any objects, beginning with the first list. */
+  /** Applies a batch of watch events of any kind, starting with the initial list. */
   apply(events: readonly ObjectEvent[]): void {
     this.#stored ??= ''
     for (const event of events) this.#stored = readIssuer(event, this.#options.namespace) ?? this.#stored
     this.reconcile()
   }
 
-  /** Writes the ConfigMap until it names this replica, as long as that leads. Call it when this replica begins to lead. */
+  /**
+   * Writes the ConfigMap until it names this replica, as long as this replica is the leader. Call it when this replica
+   * becomes the leader.
+   */
   reconcile(): void {
     if (!this.#isWriting && this.#isDue) supervise('publishing the issuer of permits', this.#write())
   }

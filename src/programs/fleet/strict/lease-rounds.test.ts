@@ -6,10 +6,10 @@ import { LEASE_MS, SURE_MS } from '../../../fleet/quorum.ts'
 import { textAt } from '../../../lib/unchecked.ts'
 import { LeaseRounds } from './lease-rounds.ts'
 
-test('some random histories: never two clusters serve, and one does when the faults have ended or API servers are only slow', () =>
+test('QuorumLeaseRenewer never lets two clusters serve in random histories, and one serves when faults end or API servers are only slow', () =>
   checkLeaseHistories(3, (options) => new LeaseRounds('default/shop', options)))
 
-/** Starts the clusters a and b, and returns when a serves. From then on, b wants to serve, too. */
+/** Starts the clusters a and b, and returns once a serves. From then on, b also tries to acquire the Leases. */
 async function startWithHolder(): Promise<History> {
   const history = new History(
     () => 0,
@@ -26,10 +26,10 @@ function listHolders({ stores }: History): readonly string[] {
   return [...stores.values()].map(({ lease }) => textAt(lease, 'spec', 'holderIdentity'))
 }
 
-test('LeaseRounds: a renewal that arrives after another cluster has taken the Lease does not change it', async () => {
+test('QuorumLeaseRenewer does not overwrite a Lease with a delayed renewal after another cluster has acquired it', async () => {
   const history = await startWithHolder()
   const DELAY_MS = 2 * LEASE_MS
-  // For one round only a sends requests, and these renewals are delayed. Then a is gone.
+  // For one round only cluster a sends requests, and its renewals are delayed. Then it stops.
   history.rounds.get('b')?.close()
   for (const server of history.stores.keys()) history.latencies.set(server, () => [DELAY_MS, 0])
   await history.pass(2000)
@@ -45,7 +45,7 @@ test('LeaseRounds: a renewal that arrives after another cluster has taken the Le
   assert.deepEqual(readLeases(), taken)
 })
 
-test('LeaseRounds: a lost renewal is repeated in time, and its late timeout does not count as a failure', async () => {
+test('QuorumLeaseRenewer retries a lost renewal in time and does not treat its late timeout as a failure', async () => {
   const history = await startWithHolder()
   for (const server of history.stores.keys()) history.delays.set(`a ${server}`, Infinity)
   await history.pass(4000)
@@ -57,7 +57,7 @@ test('LeaseRounds: a lost renewal is repeated in time, and its late timeout does
   }
 })
 
-test('LeaseRounds: a holder that gets no answers stops renewing, so that another cluster takes over', async () => {
+test('QuorumLeaseRenewer stops renewing when it gets no responses, so that another cluster takes over', async () => {
   const history = await startWithHolder()
   history.losesAnswers.add('a a').add('a b')
   await history.pass(SURE_MS + 2 * LEASE_MS)

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Polls the three Leases of one strict GlobalService every two seconds, and writes those that fleet/quorum.ts chooses.
+ * Polls the three Leases of one strict GlobalService every two seconds, and writes those that fleet/lease-quorum.ts
+ * selects.
  *
- * A round never waits for an earlier one, or for another API server, and a renewal is a single request. So a lost renewal is
- * repeated after 2 s, and a late answer still counts. If every answer takes 5 s, the next renewal is confirmed 7 s after the last
- * one was sent, which leaves 3 s of SURE_MS.
+ * A round never waits for an earlier round or for another API server, and a renewal is a single request. A lost renewal
+ * is therefore retried after 2 s, and a late response is still used. If every response takes 5 s, the next renewal is
+ * confirmed 7 s after the previous one was sent, which leaves 3 s of RENEW_DEADLINE_MS.
  */
 import { randomUUID } from 'node:crypto'
 import type { LeaseView } from '../../../fleet/outcome-types.ts'
@@ -33,70 +34,76 @@ import { textAt } from '../../../lib/unchecked.ts'
 import { withoutRequest } from '../../daemon/fault-log.ts'
 import type { LeaseServer } from './lease-servers.ts'
 
-/** As in deploy/manifests/leases.yaml. */
+/** Namespace of the Leases. It must match deploy/manifests/leases.yaml. */
 const NAMESPACE = 'metallb-leases'
 const API_SERVERS_ANNOTATION = 'fleet.metallb.io/api-servers'
-/** Unique for each write, so that the API server never skips a renewal because another replica wrote the same content. */
+/**
+ * Annotation that is unique for each write, so that the API server never skips a renewal because another replica wrote
+ * the same content.
+ */
 const WRITE_ID_ANNOTATION = 'fleet.metallb.io/write-id'
 const ROUND_MS = 2000
-/** For reading a Lease and for taking it. */
+/** Timeout for reading or acquiring a Lease. */
 const TIMEOUT_MS = 4000
 /**
- * A renewal waits for as long as its answer is of use, so at most five are in progress for each Lease. A timeout closes the
- * connection, and the TLS handshake of the next one would make a slow API server slower still.
+ * Timeout of a renewal. It waits for as long as the response is useful, so at most five renewals per Lease are in
+ * flight. A timeout closes the connection, and the next TLS handshake would slow a slow API server further.
  */
 const RENEWAL_TIMEOUT_MS = SURE_MS
-/** A renewal that is refused like this is followed by a read, which shows what has become of the Lease. */
+/** Error codes of a renewal after which the Lease is read to find out its current state. */
 const REFUSALS: ReadonlySet<KubeFaultCode> = new Set(['invalid', 'notFound', 'conflict', 'forbidden'])
 
 export type LeaseRoundsOptions = Readonly<{
-  /** Name of our own cluster. */
+  /** Name of the local cluster. */
   self: string
   servers: Readonly<{ all: readonly LeaseServer[] }>
-  /** Whether this replica writes the Leases. All replicas read them. */
+  /** Returns whether this replica writes the Leases. All replicas read them. */
   writes(): boolean
   clock: Clock
-  /** Milliseconds on a clock that also runs while the machine sleeps. */
+  /** Returns the time in ms on a monotonic clock that keeps running during suspend. */
   bootMs(): number
-  /** A round has ended. `service` is `namespace/name`. */
+  /** Called after each round for the GlobalService `namespace/name`. */
   onChange(service: string): void
 }>
 
-/** What our cluster wants of a GlobalService with these members. */
+/** The member clusters of a strict GlobalService and the local cluster's intent for its Leases. */
 export type Candidacy = Readonly<{ members: readonly string[]; wish: Wish }>
 
 type UsableServer = Readonly<{ name: string; api: Pick<KubeApi, 'request'> }>
 
+/** Acquires and renews the three Leases of one strict GlobalService. */
 export class LeaseRounds {
   candidacy: Candidacy = { members: [], wish: 'leave' }
-  /** What the last round found. */
+  /** State of the Leases after the last round. */
   view: LeaseView = { first: null, sureUntilWallMs: null, problem: null }
   readonly #service: string
   readonly #options: LeaseRoundsOptions
-  /** By API server, also if it does not answer any more. */
+  /** Last observed Lease of each API server, including servers that no longer respond. */
   readonly #votes = new Map<string, Vote>()
-  /** By API server: why the last request failed, and whether a request failed in the round before, too. */
+  /** The error of each API server's last request, and whether the round before also failed. */
   readonly #failures = new Map<string, Readonly<{ why: string; isLasting: boolean }>>()
-  /** By API server: the number of the latest round that has ended. The result of an earlier round is out of date. */
+  /** Number of the latest completed round for each API server. The result of an earlier round is stale. */
   readonly #lastRounds = new Map<string, number>()
-  /** API servers whose Lease is being read or taken. `afterAnswer` needs reads that do not overlap. */
+  /** API servers whose Lease is being read or acquired. `recordLeaseRead` requires that reads do not overlap. */
   readonly #busy = new Set<string>()
   readonly #closing = new AbortController()
 
-  /** `service` is `namespace/name`. */
+  /** Starts polling the Leases of the GlobalService `service`, given as `namespace/name`. */
   constructor(service: string, options: LeaseRoundsOptions) {
     this.#service = service
     this.#options = options
     supervise(`the Leases of ${service}`, this.#run())
   }
 
-  /** How much longer our cluster surely holds two Leases, in ms; 0 or less: it does not. */
+  /**
+   * Time in ms for which the local cluster is still guaranteed to hold two Leases. It is 0 or less if it has no quorum.
+   */
   get leftMs(): number {
     const { self, bootMs } = this.#options
     return sureUntilMs(self, [...this.#votes.values()]) - bootMs()
   }
 
-  /** The Leases end by themselves. */
+  /** Stops renewing. The Leases are not released and expire by themselves. */
   close(): void {
     this.#closing.abort()
   }
@@ -105,7 +112,7 @@ export class LeaseRounds {
     const { clock, servers, onChange } = this.#options
     const { signal } = this.#closing
     for (let round = 0; !signal.aborted; round++) {
-      // Of four API servers, each of two clusters could hold two.
+      // Exactly three API servers are required: with four, two clusters could each hold two Leases.
       for (const server of servers.all.length === API_SERVERS ? servers.all : []) {
         supervise(`the Leases of ${this.#service}`, this.#round(server, round))
       }
@@ -126,8 +133,8 @@ export class LeaseRounds {
   }
 
   /**
-   * Renews the Lease in one API server, or reads it and writes it if that is due. Returns why that failed, or null if it
-   * succeeded, or undefined if an earlier round is still reading or taking the Lease.
+   * Renews the Lease in one API server, or reads it and writes it if a write is due. Returns the error message, null on
+   * success, or undefined if an earlier round is still reading or acquiring the Lease.
    */
   async #reconcile(server: UsableServer): Promise<string | null | undefined> {
     try {
@@ -138,12 +145,15 @@ export class LeaseRounds {
       return null
     } catch (thrown) {
       if (!(thrown instanceof KubeFault)) throw thrown
-      // Somebody else was faster, and the next round shows who.
+      // Another writer won the race, and the next round shows which.
       return ['conflict', 'alreadyExists'].includes(thrown.kind.code) ? null : withoutRequest(thrown.message)
     }
   }
 
-  /** A cluster that no longer serves reads first after a failure. Renewals that it never sees confirmed would block the others. */
+  /**
+   * Returns whether to renew a Lease without reading it first. A cluster without a quorum reads first after a failure,
+   * because renewals that it never sees confirmed would block the other clusters.
+   */
   #isRenewalDue(name: string): boolean {
     return this.#findDueVote(name)?.holder === this.#options.self && (this.leftMs > 0 || !this.#failures.has(name))
   }
@@ -155,8 +165,9 @@ export class LeaseRounds {
   }
 
   /**
-   * Renews the Lease if our cluster still holds it, and returns whether it did. The condition is the holder and not the
-   * resourceVersion, so neither a renewal whose answer was lost nor one by another replica causes a conflict.
+   * Renews the Lease if the local cluster still holds it, and returns whether it did. The precondition is the holder
+   * and not the resourceVersion, so neither a renewal whose response was lost nor one by another replica causes a
+   * conflict.
    */
   async #renew(server: UsableServer): Promise<boolean> {
     const { annotations, renewTime } = this.#stamp()
@@ -180,7 +191,7 @@ export class LeaseRounds {
     }
   }
 
-  /** Returns the last known Lease of this API server, if this replica has to write it now. */
+  /** Returns the last observed Lease of an API server if this replica must write it now. */
   #findDueVote(name: string): Vote | undefined {
     const { self, writes } = this.#options
     if (!writes()) return undefined
@@ -188,7 +199,10 @@ export class LeaseRounds {
     return due.find((vote) => vote === this.#votes.get(name))
   }
 
-  /** The Leases of the API servers whose last round succeeded, and that of `answered`, which is in a round now. */
+  /**
+   * Returns the Leases of the API servers whose last round succeeded, and of `currentServer`, whose round is in
+   * progress.
+   */
   #poll(answered?: string): Poll {
     const names = this.#names.length === API_SERVERS ? this.#names : []
     const answering = names.filter((name) => name === answered || !this.#failures.has(name))
@@ -196,7 +210,7 @@ export class LeaseRounds {
     return { members: this.candidacy.members, votes, nowMs: this.#options.bootMs() }
   }
 
-  /** Returns whether the view has changed in a way that routes, DNS servers or the status show. */
+  /** Recomputes `view`. Returns whether it has changed in a way that affects routes, DNS or the status. */
   #updateView(): boolean {
     const { self, clock } = this.#options
     const names = this.#names
@@ -219,7 +233,10 @@ export class LeaseRounds {
     return summarizeView(before) !== summarizeView(this.view)
   }
 
-  /** Records the Lease of the answer, unless a later request has been answered already. Throws KubeFault. */
+  /**
+   * Sends a request and records the Lease in the response, unless a later request has already completed. Throws
+   * KubeError.
+   */
   async #send({ name, api }: UsableServer, request: KubeRequest): Promise<void> {
     const { bootMs } = this.#options
     const sentMs = bootMs()
@@ -232,7 +249,10 @@ export class LeaseRounds {
     this.#votes.set(name, isRead ? afterAnswer(before, lease, trip) : recordWrite(lease, trip))
   }
 
-  /** The API server refuses this request if the Lease is not `over` any more. */
+  /**
+   * Builds the request that creates or acquires a Lease. The API server rejects it if the Lease has changed since it
+   * was observed.
+   */
   #write({ version }: Vote): KubeRequest {
     const { self } = this.#options
     const { annotations, renewTime } = this.#stamp()
@@ -251,7 +271,8 @@ export class LeaseRounds {
   #stamp(): Readonly<{ annotations: Readonly<Record<string, string>>; renewTime: string }> {
     return {
       annotations: { [API_SERVERS_ANNOTATION]: this.#names.join(','), [WRITE_ID_ANNOTATION]: randomUUID() },
-      renewTime: new Date(this.#options.clock.wallMs()).toISOString().replace('Z', '000Z'), // MicroTime
+      // Kubernetes MicroTime has six fractional digits.
+      renewTime: new Date(this.#options.clock.wallMs()).toISOString().replace('Z', '000Z'),
     }
   }
 
@@ -272,7 +293,10 @@ function summarizeView({ first, sureUntilWallMs, problem }: LeaseView): string {
   return `${first} ${Math.floor((sureUntilWallMs ?? 0) / 1000)} ${problem?.message}`
 }
 
-/** Another cluster wrote the Lease, and its names go into our status. */
+/**
+ * Parses a Lease. Its names are validated, because another cluster wrote them and they are copied into the local
+ * status.
+ */
 function leaseIn(answer: unknown): StrictLease {
   const holder = textAt(answer, 'spec', 'holderIdentity')
   const apiServers = textAt(answer, 'metadata', 'annotations', API_SERVERS_ANNOTATION).split(',', API_SERVERS)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The three API servers with the Leases of strict GlobalServices, from the Secrets with their kubeconfigs. */
+/**
+ * Maintains clients for the three API servers that store the Leases of strict GlobalServices, based on the Secrets with
+ * their kubeconfigs.
+ */
 import { isName } from '../../../fleet/report.ts'
 import type { KubeApi } from '../../../kube/api.ts'
 import { openClient } from '../../../kube/client.ts'
@@ -11,31 +14,35 @@ import { textAt } from '../../../lib/unchecked.ts'
 import { VERSION } from '../../../lib/version.ts'
 import { CLUSTER_LABEL } from '../others/other-clusters.ts'
 
-/** On a Secret, beside CLUSTER_LABEL: its kubeconfig is for Leases only. */
+/** Label on a cluster Secret that marks its kubeconfig as being for Leases only. */
 const LEASES_LABEL = 'fleet.metallb.io/leases'
-/** A Lease has some hundred bytes. */
+/** Maximum size of a response in bytes. A Lease has a few hundred. */
 const MOST_ANSWER_BYTES = 2 ** 16
 
-/** `api` is a text if the Secret cannot be used: the reason. */
+/**
+ * An API server that stores Leases of strict GlobalServices. If its Secret is unusable, `api` is the error message
+ * instead of a client.
+ */
 export type LeaseServer = Readonly<{ name: string; api: Pick<KubeApi, 'request'> | string }>
 
 type Opened = { name: string; kubeconfig: string; api: KubeApi | string }
 
-/** Whether the credentials in this Secret are for Leases, and not for reading another cluster. */
+/** Returns whether a kubeconfig Secret is for accessing Leases, and not for reading a remote cluster. */
 export function isForLeases({ metadata }: KubeObject): boolean {
   return metadata.labels[LEASES_LABEL] === 'true'
 }
 
+/** The set of API servers that store the Leases of strict GlobalServices, with one client for each. */
 export class LeaseServers {
-  /** By the name of the Secret. */
+  /** Connections, keyed by Secret name. */
   readonly #opened = new Map<string, Opened>()
 
-  /** Sorted by name. */
+  /** All configured API servers, sorted by name. */
   get all(): readonly LeaseServer[] {
     return [...this.#opened.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1))
   }
 
-  /** Takes an event of a Secret that has CLUSTER_LABEL. */
+  /** Applies a watch event of a Secret that has `CLUSTER_SECRET_LABEL`. */
   take({ type, object }: ObjectEvent): void {
     const { name: secret, labels } = object.metadata
     const name = labels[CLUSTER_LABEL] ?? ''

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
 import { MAX_STRICT_PER_NAMESPACE, Strict } from './strict.ts'
 
-test('Strict reads the Leases of a limited number of GlobalServices in each namespace', async () => {
+test('SingleActiveCoordinator polls the Leases of at most 50 GlobalServices per namespace', async () => {
   const clock = new SimClock()
   const paths = new Set<string>()
   const changed = new Set<string>()

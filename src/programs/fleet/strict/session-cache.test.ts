@@ -7,7 +7,7 @@ function buildObject(kind: string, name: string, status: object = {}) {
   return { apiVersion: 'v1', kind, metadata: { name, namespace: '', labels: {}, annotations: {} }, status }
 }
 
-test('SessionCache follows changed and deleted sessions, and ignores those of lost nodes', () => {
+test('BgpSessionStateCache tracks changed and deleted sessions, and ignores those of lost nodes', () => {
   const cache = new SessionCache()
   const findCode = () => cache.findProblem(buildObject('Service', 'shop'), new Map())?.code
   const applySession = (node: string, holdTime: string, type: 'applied' | 'deleted' = 'applied') => {

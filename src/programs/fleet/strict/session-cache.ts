@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Caches what the BGPSessionStates and BGPAdvertisements of our own cluster say about the precondition of `strict`. */
+/**
+ * Caches the local BGPSessionStates and BGPAdvertisements, to check that routers drop routes fast enough for `strict`.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import type { MemberProblem } from '../../../fleet/problems.ts'
 import {
@@ -14,17 +16,23 @@ import {
 import type { KubeObject, ObjectEvent } from '../../../lib/object.ts'
 import { parseNode } from '../../../model/node.ts'
 
-/** It notifies nobody of changes, because each strict GlobalService is reconciled every two seconds anyway. */
+/**
+ * Cache of BGP session timers and advertisement scopes. It has no change notification, because each strict
+ * GlobalService is reconciled every two seconds anyway.
+ */
 export class SessionCache {
-  /** By the name of the object. */
+  /** Check results, keyed by the name of the BGPSessionState. */
   readonly #sessions = new Map<string, SessionCheck>()
   readonly #advertisements = new Map<string, AdvertisementScope>()
-  /** The last state of a lost node stays in the API server until its Pod is deleted, and says nothing about the present. */
+  /**
+   * Nodes whose sessions are ignored. The last state of a lost node stays in the API server until its Pod is deleted,
+   * and is stale.
+   */
   readonly #lostNodes = new Set<string>()
-  /** By BGPPeer; null: it must be computed again. */
+  /** Worst session of each BGPPeer, or null if it must be recomputed. */
   #worst: WithdrawalInputs['sessions'] | null = null
 
-  /** Takes an event of any kind. */
+  /** Applies a watch event, ignoring irrelevant kinds. */
   apply({ type, object }: ObjectEvent): void {
     const { name } = object.metadata
     const isGone = type === 'deleted'
@@ -44,7 +52,10 @@ export class SessionCache {
     }
   }
 
-  /** Returns why routers may keep the routes of this Service for too long; null: they are known not to. */
+  /**
+   * Returns why routers may retain the routes of a Service for too long, or null if they are known to drop them in
+   * time.
+   */
   findProblem(service: KubeObject, pools: WithdrawalInputs['pools']): MemberProblem | null {
     this.#worst ??= findWorstSessions(this.#sessions.values().filter(({ node }) => !this.#lostNodes.has(node)))
     const advertisements = [...this.#advertisements.values()]

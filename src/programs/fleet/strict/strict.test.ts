@@ -6,7 +6,10 @@ import { Strict } from './strict.ts'
 
 const SHOP = 'default/shop'
 
-/** A replica of cluster a, which no speaker asks. Somebody renews all Leases for `holder`, who calls the API servers `names`. */
+/**
+ * Creates a replica of cluster a that receives no permit requests. All Leases are continuously renewed for `holder`,
+ * which lists `names` as its API servers.
+ */
 function open(holder: string, names = 'a,b,w') {
   const clock = new SimClock()
   const scene = { writes: false, version: 0 }
@@ -31,7 +34,7 @@ function open(holder: string, names = 'a,b,w') {
   return { scene, problemAfter }
 }
 
-test('a new leader of the cluster that serves is patient: after an outage of the API server, speakers ask the old one for long', async () => {
+test('SingleActiveCoordinator waits 45 s for permit requests after a leader change in the serving cluster', async () => {
   const { scene, problemAfter } = open('a')
   assert.equal(await problemAfter(6000), undefined)
   scene.writes = true
@@ -39,13 +42,13 @@ test('a new leader of the cluster that serves is patient: after an outage of the
   assert.equal(await problemAfter(10_000), 'noSpeakerAsks')
 })
 
-test('a new leader of a cluster that stands by says soon that no speaker asks', async () => {
+test('SingleActiveCoordinator reports missing permit requests 10 s after a leader change in a standby cluster', async () => {
   const { scene, problemAfter } = open('b')
   assert.equal(await problemAfter(20_000), undefined)
   scene.writes = true
   assert.equal(await problemAfter(10_000), 'noSpeakerAsks')
 })
 
-test('a cluster that may not take the Leases of the holder says that it cannot serve, so the holder keeps them', async () => {
+test('SingleActiveCoordinator reports noQuorum if the Lease holder uses different API servers, so that the holder keeps the Leases', async () => {
   assert.equal(await open('b', 'a,b,x').problemAfter(2000), 'noQuorum')
 })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** All that strict GlobalServices need: their Leases, and the port at which speakers ask for permits (fleet/permit.ts). */
+/**
+ * Coordinates strict (single-active) GlobalServices: runs their Lease renewers and serves announce permits to speakers
+ * over UDP (fleet/announce-permit.ts).
+ */
 import { generateKeyPairSync } from 'node:crypto'
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
 import type { LeaseView } from '../../../fleet/outcome-types.ts'
@@ -10,34 +13,51 @@ import { getTenant, TenantQuota } from '../../../lib/fair-share.ts'
 import { formatIp, type Ip } from '../../../lib/ip.ts'
 import { LeaseRounds, type LeaseRoundsOptions } from './lease-rounds.ts'
 
-/** `podIp` is where speakers reach this replica; null: not known. */
+/**
+ * Options of the single-active coordinator. `podIp` is the address at which speakers reach this replica, or null if it
+ * is unknown.
+ */
 export type StrictOptions = LeaseRoundsOptions & Readonly<{ podIp: Ip | null }>
 
-/** A speaker asks once a second for each Service. Signing for one who floods us would delay the Leases. */
+/**
+ * Rate limit of permit responses per sender and Service. A speaker sends one request a second for each Service, and
+ * signing a flood of requests would delay Lease renewals.
+ */
 const MOST_ANSWERS_PER_SERVICE = 3
 const MOST_ASKERS = 20_000
 /**
- * How long a new leader of the cluster that serves waits for the first question. After an outage of the API server, the watches of
- * speakers pause for up to 30 s. Until then they ask the former leader, which still answers.
+ * Time for which a new leader in the serving cluster waits for the first permit request before it reports a problem.
+ * After an API server outage, the speakers' watches back off for up to 30 s. Until then they query the former leader,
+ * which still responds.
  */
 const HANDOVER_MS = 45_000
-/** Half of the 100 Leases in an API server. Each strict GlobalService also causes requests that compete with the renewals of others. */
+/**
+ * Maximum number of strict GlobalServices per namespace: half of the 100 Leases that an API server allows. Each one
+ * also causes requests that compete with the renewals of others.
+ */
 export const MAX_STRICT_PER_NAMESPACE = 50
 
+/**
+ * Ensures that at most one cluster announces each strict GlobalService, using a quorum of Leases and signed permits for
+ * the speakers.
+ */
 export class Strict {
-  /** The address and key of this replica, as `IssuerPublisher` publishes them. */
+  /** The address and public key of this replica, as `PermitIssuerPublisher` publishes them. */
   readonly issuer: string
   readonly #options: StrictOptions
   readonly #keys = generateKeyPairSync('ed25519')
-  /** By GlobalService, `namespace/name`. `dueMs`: by when a speaker should ask. */
+  /**
+   * Lease renewers, keyed by the `namespace/name` of the GlobalService. `dueMs` is the time by which a speaker should
+   * have requested a permit.
+   */
   readonly #services = new Map<string, { rounds: LeaseRounds; dueMs: number }>()
   readonly #quota = new TenantQuota(MAX_STRICT_PER_NAMESPACE)
   /** GlobalServices that get no Leases, because their namespace is at its limit. */
   readonly #overQuota = new Set<string>()
-  /** Opened for the first strict GlobalService. */
+  /** UDP socket for permit requests. It is opened for the first strict GlobalService. */
   #socket: Socket | null = null
   #socketError = ''
-  /** By sender and Service: the answers in this second. */
+  /** Number of responses sent in the current second, keyed by sender and Service. */
   #answered = { second: 0, counts: new Map<string, number>() }
 
   constructor(options: StrictOptions) {
@@ -46,7 +66,7 @@ export class Strict {
     this.issuer = podIp ? issuerText({ ip: podIp, key: this.#keys.publicKey }) : 'none'
   }
 
-  /** What is known of the Leases of this GlobalService. The first call begins to read them. */
+  /** Returns the state of a strict GlobalService's Leases. The first call starts polling them. */
   view(key: string): LeaseView {
     if (!this.#admit(key)) return overQuotaView(getTenant(key))
     const { clock, writes } = this.#options
@@ -60,13 +80,19 @@ export class Strict {
     return { ...view, problem: unasked ?? view.problem }
   }
 
-  /** Says what our cluster wants of a GlobalService that has a `view`. */
+  /**
+   * Sets the local cluster's intent for the Leases of a GlobalService. It has no effect before `getQuorumState` has
+   * been called for it.
+   */
   want(key: string, members: readonly string[], wish: Wish): void {
     const known = this.#services.get(key)
     if (known) known.rounds.candidacy = { members, wish }
   }
 
-  /** The GlobalService is gone, or not strict. */
+  /**
+   * Stops renewing the Leases of a GlobalService that was deleted or is no longer strict, and frees its namespace
+   * quota.
+   */
   forget(key: string): void {
     this.#services.get(key)?.rounds.close()
     this.#overQuota.delete(key)
@@ -97,7 +123,8 @@ export class Strict {
     if (this.#socket || !podIp) return
     const socket = createSocket(podIp.family === 'ipv6' ? 'udp6' : 'udp4', (question, from) => {
       const answer = this.#answer(question, from)
-      if (answer) socket.send(answer, from.port, from.address, () => {}) // the speaker asks again
+      // Send errors are ignored, because the speaker retries.
+      if (answer) socket.send(answer, from.port, from.address, () => {})
     })
     this.#socket = socket.on('error', ({ message }) => (this.#socketError = message))
     socket.bind(PERMIT_PORT, formatIp(podIp))

@@ -1,22 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the forwarding history by address instead of by Service, so that it survives when an address moves to another Service.
- * Between the two Services nobody has the address, so its history and its rules stay for a while after it is released.
+ * Stores the connection forwarding history by address instead of by Service, so that it survives when an address moves
+ * to another Service. The address is unassigned during such a move, so its history and forwarding rules are retained
+ * for a while after its release.
  */
 import type { ConnectionRules } from '../../../connections/client.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { ForwardingHistory } from '../../../plan/search.ts'
 
-/** `kubectl metallb move` waits this long for the controller. */
+/**
+ * How long the history and rules of a released address are retained. Matches the time that `kubectl metallb move` waits
+ * for the controller.
+ */
 const RETAIN_MS = 60_000
 const NO_HISTORY: ForwardingHistory = { owners: [] }
 
+/** Tracks the previous owner nodes of each load balancer address, for connection forwarding. */
 export class AddressHistory {
   readonly #rules: Pick<ConnectionRules, 'set' | 'retain'>
   readonly #clock: Clock
-  /** The addresses of each Service. */
+  /** Assigned addresses by Service key. */
   readonly #services = new Map<string, readonly string[]>()
-  /** `references` counts the Services that have the address, or have released it within RETAIN_MS. */
+  /**
+   * Forwarding history by address. `references` counts the Services that have the address or released it within
+   * RETAIN_MS.
+   */
   readonly #addresses = new Map<string, { references: number; history: ForwardingHistory }>()
   readonly #timers = new Set<Timer>()
   #releases = 0
@@ -26,7 +34,10 @@ export class AddressHistory {
     this.#clock = clock
   }
 
-  /** Records the addresses that a Service has now; none if it is gone. Call it before the Service's rules are replaced. */
+  /**
+   * Records the current addresses of a Service (an empty list if it was deleted). Must be called before the Service's
+   * forwarding rules are replaced.
+   */
   assign(service: string, addresses: readonly string[]): void {
     const before = this.#services.get(service) ?? []
     if (addresses.length > 0) this.#services.set(service, addresses)
@@ -40,17 +51,17 @@ export class AddressHistory {
     if (released.size > 0) this.#retain(service, released)
   }
 
-  /** Returns the history of the first address of the Service that has one. */
+  /** Returns the forwarding history of the Service's first address that has a history, or an empty history. */
   get(service: string): ForwardingHistory {
     return this.#listEntries(service).find(({ history }) => history !== NO_HISTORY)?.history ?? NO_HISTORY
   }
 
-  /** Stores the history for all addresses of the Service. */
+  /** Stores the forwarding history for all addresses of the Service. */
   set(service: string, history: ForwardingHistory): void {
     for (const entry of this.#listEntries(service)) entry.history = history
   }
 
-  /** Cancels all timers. */
+  /** Cancels all retention timers. */
   close(): void {
     for (const timer of this.#timers) timer.cancel()
   }

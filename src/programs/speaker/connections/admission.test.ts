@@ -15,12 +15,33 @@ type LinkCase = [
   expected: string,
 ]
 const LINK_CASES: readonly LinkCase[] = [
-  ['one network has no transit interface', ['eth0'], 'eth0', ['eth0'], false, 'ingress eth0'],
-  ['the fallback to the InternalIP adds one', ['ext'], 'mgmt', ['mgmt'], false, 'ingress ext,transit mgmt'],
-  ['a copy does not leave the transit network', ['ext'], 'mgmt', ['mgmt', 'ext'], false, 'ingress ext'],
-  ['asymmetric routing is allowed within one network', ['ext'], 'ext', ['ext'], true, 'asymmetric ext'],
-  ['a copy into another network needs the strict check', ['ext'], 'ext', ['ext', 'mgmt'], true, 'ingress ext'],
-  ['a name that nft cannot print is left out', ['a"b', 'eth*', 'x'.repeat(16)], 'mgmt', ['ext'], false, ''],
+  ['admits no transit interface on a single network', ['eth0'], 'eth0', ['eth0'], false, 'ingress eth0'],
+  [
+    'adds a transit interface when forwarding falls back to the InternalIP',
+    ['ext'],
+    'mgmt',
+    ['mgmt'],
+    false,
+    'ingress ext,transit mgmt',
+  ],
+  [
+    'admits no transit interface if a copy would leave its network',
+    ['ext'],
+    'mgmt',
+    ['mgmt', 'ext'],
+    false,
+    'ingress ext',
+  ],
+  ['allows asymmetric routing within one network', ['ext'], 'ext', ['ext'], true, 'asymmetric ext'],
+  [
+    'requires the strict reverse-path check to forward into another network',
+    ['ext'],
+    'ext',
+    ['ext', 'mgmt'],
+    true,
+    'ingress ext',
+  ],
+  ['omits interface names that nft cannot print', ['a"b', 'eth*', 'x'.repeat(16)], 'mgmt', ['ext'], false, ''],
 ]
 for (const [title, ingress, own, egress, isAsymmetric, expected] of LINK_CASES) {
   test(`listAdmittedLinks: ${title}`, () => {
@@ -56,11 +77,11 @@ test('listAdmittedSources allows exactly the addresses of a range, for every pre
 })
 
 const SOURCE_CASES: readonly [title: string, texts: string[], expected: string[] | undefined][] = [
-  ['no ranges allow any source', [], undefined],
-  ['the default prefix allows any source', ['10.0.0.0/8', '0.0.0.0/0'], undefined],
-  ['ranges of the other family allow none', ['::/0'], []],
-  ['malformed ranges allow none', ['', '10.0.0.0', '10.0.0.0/33'], []],
-  ['duplicates count once', ['10.0.0.0/8', '10.1.0.0/8'], ['10.0.0.0/8']],
+  ['allows any source if there are no ranges', [], undefined],
+  ['allows any source if a range is 0.0.0.0/0', ['10.0.0.0/8', '0.0.0.0/0'], undefined],
+  ['allows no source if all ranges are of the other IP family', ['::/0'], []],
+  ['allows no source if all ranges are malformed', ['', '10.0.0.0', '10.0.0.0/33'], []],
+  ['removes duplicate ranges', ['10.0.0.0/8', '10.1.0.0/8'], ['10.0.0.0/8']],
 ]
 for (const [title, texts, expected] of SOURCE_CASES) {
   test(`listAdmittedSources: ${title}`, () => {
@@ -68,7 +89,7 @@ for (const [title, texts, expected] of SOURCE_CASES) {
   })
 }
 
-test('listAdmittedSources bounds the entries of a Service, and reports that ranges are left out', () => {
+test('listAdmittedSources limits the entries per Service and reports truncation', () => {
   const texts = Array.from({ length: 64 }, (_, at) => `10.${at}.0.0/17`)
   for (const ports of [1, 3, 100]) {
     const { ranges = [], isTruncated } = listAdmittedSources(texts, 'ipv4', ports)

@@ -1,25 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides which packets a node may forward: from which interfaces, and from which sources. Pure.
+ * Decides from which interfaces and source addresses a node may forward packets. Performs no I/O.
  *
- * A packet is copied before the host's reverse-path filter and firewall see it. If the copy stays in the network in which the
- * packet arrived, the next node filters it as this one would have. A copy that changes the network escapes those filters, so it
- * is made only after a strict reverse-path check.
+ * A packet is copied before the host's reverse-path filter and firewall see it. If the copy stays in the network on
+ * which the packet arrived, the next node filters it as this node would have. A copy that crosses into another network
+ * bypasses those filters, so it is made only after a strict reverse-path check.
  */
 import { type AdmittedLink, isEncodableLinkName, PREFIX_STEP_BITS } from '../../../connections/codec.ts'
 import { type Family, WIDTH } from '../../../lib/ip.ts'
 import { type Cidr, formatCidr, parseCidr } from '../../../lib/prefix.ts'
 
-/** Each source range is an entry for each port on each node, so one address of a Service gets at most this many. */
+/** Maximum number of source range entries per Service address. Each range needs one entry per port on every node. */
 export const MAX_SOURCE_ENTRIES = 256
 
-/** What decides on the interfaces of one address on one node. All strings are names of interfaces. */
+/**
+ * Input for choosing the interfaces on which one node forwards the packets of one address. All strings are interface
+ * names.
+ */
 export type LinkAdmissionInput = Readonly<{
-  /** Where the address is announced. */
+  /** Interfaces on which the address is announced. */
   ingress: readonly string[]
-  /** That of the InternalIP, to which other nodes send their copies if they share no ingress network with this one. */
+  /**
+   * Interface of the node's InternalIP. Nodes that share no ingress network with this node forward their packets to it.
+   */
   own: string | undefined
-  /** By which this node sends its copies, one for each target. */
+  /** Outgoing interface for each forwarding target. */
   egress: readonly (string | undefined)[]
   /** Whether the host accepts packets on the interface although its replies leave by another one. */
   isAsymmetric(link: string): boolean
@@ -31,16 +36,17 @@ export function listAdmittedLinks({ ingress, own, egress, isAsymmetric }: LinkAd
   const links = ingress.map(
     (name): AdmittedLink => ({ name, role: staysOn(name) && isAsymmetric(name) ? 'asymmetric' : 'ingress' }),
   )
-  // Where packets arrive on `own` alone, a copy passes the same check as the original, and a low time to live earns nothing.
+  // If `internalIpLink` is the only ingress interface, a copy passes the same check as the original, so a low TTL
+  // grants no exemption.
   if (own !== undefined && staysOn(own) && ingress.some((name) => name !== own))
     links.push({ name: own, role: 'transit' })
   return links.filter(({ name }) => isEncodableLinkName(name))
 }
 
 /**
- * Explains which connections to `address` the result of `listAdmittedLinks` keeps from being forwarded although the host accepts
- * their packets, and what to do. Returns null if there are none. `defaultLink` is the interface of the IPv4 default route.
- * `hasTransitSenders`: some node that announces the address reaches this one only by `own`.
+ * Returns a message with a remediation if `listAdmittedLinks` excludes connections to `address` whose packets the host
+ * accepts, or null otherwise. `defaultLink` is the interface of the IPv4 default route. `hasTransitSenders` is true if
+ * some node that announces the address reaches this node only through the InternalIP interface.
  */
 export function explainRefusedLinks(
   address: string,
@@ -64,12 +70,16 @@ export function explainRefusedLinks(
   )
 }
 
-/** `ranges` is undefined if any source is allowed. `isTruncated`: some allowed sources are missing from it. */
+/**
+ * Source prefixes whose connections may be forwarded. `ranges` is undefined if any source is allowed. `isTruncated` is
+ * true if some allowed sources were omitted because of the entry limit.
+ */
 export type AdmittedSources = Readonly<{ ranges: readonly Cidr[] | undefined; isTruncated: boolean }>
 
 /**
- * Converts spec.loadBalancerSourceRanges to the prefixes of one family that the agent takes, for a Service with `portCount`
- * forwarded ports. The result never allows a source that `texts` does not: what is malformed or over the limit is left out.
+ * Converts spec.loadBalancerSourceRanges to the prefixes of one IP family that the forwarding agent accepts, for a
+ * Service with `portCount` forwarded ports. The result never allows more than `sourceRanges` does: malformed ranges and
+ * ranges over the limit are omitted.
  */
 export function listAdmittedSources(texts: readonly string[], family: Family, portCount: number): AdmittedSources {
   // The API server allows spaces around a range.
@@ -92,7 +102,10 @@ function splitToStep({ family, first, prefixBits: given }: Cidr): readonly Cidr[
   }))
 }
 
-/** Explains why the connections of some clients of the Service `namespace/name` are not forwarded, and what to do. */
+/**
+ * Returns a message with a remediation for the Service `namespace/name` whose source ranges exceed the forwarding entry
+ * limit.
+ */
 export function explainTruncatedSources(service: string): string {
   return (
     `connections to ${service} are forwarded for only some of its loadBalancerSourceRanges, because ranges times TCP ports ` +

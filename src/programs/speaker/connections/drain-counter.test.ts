@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
 import { DrainCounter } from './drain-counter.ts'
 
-test('DrainCounter counts only while the node is drained, and withdraws its result afterwards', async () => {
+test('DrainConnectionCounter counts only while the node is drained and then clears its count', async () => {
   const clock = new SimClock()
   const counts = [7, null, 0]
   const results: (number | null)[] = []

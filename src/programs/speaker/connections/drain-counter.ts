@@ -5,15 +5,19 @@ import { supervise } from '../../../lib/supervise.ts'
 
 export type DrainCounterOptions = Readonly<{
   clock: Clock
-  /** Resolves to null if the number is not known. */
+  /** Counts the open connections. Resolves to null if the number is unknown. */
   count(): Promise<number | null>
-  /** Gets each result, and null when the node is not drained any more. */
+  /** Called with each count, and with null when the node is no longer drained. */
   onCount(openConnections: number | null): void
 }>
 
-/** Each count reads the whole conntrack table, and each changed result is a write to the API server. */
+/**
+ * Interval between connection counts. Each count reads the whole conntrack table, and each changed result causes an API
+ * server write.
+ */
 const INTERVAL_MS = 5000
 
+/** Periodically counts the open connections through this node while it is drained. */
 export class DrainCounter {
   readonly #options: DrainCounterOptions
   #running: AbortController | null = null
@@ -22,7 +26,10 @@ export class DrainCounter {
     this.#options = options
   }
 
-  /** Starts or stops counting. A node is drained only after its handover, so it gets no new connections meanwhile. */
+  /**
+   * Starts or stops counting connections. A node is marked drained only after it has handed over its addresses, so it
+   * receives no new connections during the count.
+   */
   setDrained(isDrained: boolean): void {
     if (isDrained === (this.#running !== null)) return
     this.#running?.abort()
@@ -31,7 +38,7 @@ export class DrainCounter {
     else this.#options.onCount(null)
   }
 
-  /** Stops counting, and leaves the last result as it is. */
+  /** Stops counting connections without clearing the last reported count. */
   close(): void {
     this.#running?.abort()
   }

@@ -11,7 +11,10 @@ import { formatCidr } from '../../../lib/prefix.ts'
 import { fieldsOf } from '../../../lib/unchecked.ts'
 import { keptBySpeaker } from '../../../model/service.ts'
 
-/** Three nodes, and a Service with Pods on these. The program has not answered yet. */
+/**
+ * Starts a speaker in a cluster of three nodes with one Service, whose Pods run on the nodes `pods`. The forwarding
+ * agent has not yet confirmed the rules.
+ */
 async function starting(t: TestContext, pods: readonly number[]) {
   const lists = new Map<string, ConnectionList>()
   const [begun, written] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
@@ -37,7 +40,7 @@ async function starting(t: TestContext, pods: readonly number[]) {
   return { ...scene, lists, clock, started, write: written.resolve, asked, answers }
 }
 
-test('a speaker that starts announces only when its rules are written', async (t) => {
+test('a starting speaker announces only after its forwarding rules are written', async (t) => {
   const { started, write, answers, speaker } = await starting(t, [1])
   await speaker.settled()
   assert.equal(answers(), false)
@@ -46,14 +49,14 @@ test('a speaker that starts announces only when its rules are written', async (t
   assert.equal(answers(), true)
 })
 
-test('without the program it announces after two seconds', async (t) => {
+test('a starting speaker announces after 2 s if the forwarding agent does not respond', async (t) => {
   const { started, clock, answers } = await starting(t, [1])
   await clock.advance(2000)
   await started
   assert.equal(answers(), true)
 })
 
-test('a node has its rule before the address comes, for TCP only, and none after the Service has gone', async (t) => {
+test('ForwardingRuleSync installs TCP rules before the node owns the address and removes them when the Service is deleted', async (t) => {
   const { started, write, objects, asked } = await starting(t, [2])
   write()
   await started
@@ -63,7 +66,7 @@ test('a node has its rule before the address comes, for TCP only, and none after
   assert.deepEqual(await asked(), [])
 })
 
-test('of a Service with 20,000 ports, the first 100 of TCP get a rule', async (t) => {
+test('ForwardingRuleSync creates rules for only the first 100 TCP ports of a Service with 20,000 ports', async (t) => {
   const { started, write, objects, asked } = await starting(t, [2])
   write()
   await started
@@ -75,7 +78,7 @@ test('of a Service with 20,000 ports, the first 100 of TCP get a rule', async (t
   assert.deepEqual([all?.length, all?.at(-1)], [100, '10.0.0.1:200 192.168.1.2'])
 })
 
-test('without a member list, a node that Kubernetes has lost is not asked', async (t) => {
+test('ForwardingRuleSync without a memberlist does not forward to a Node whose Ready condition is Unknown', async (t) => {
   const { started, write, objects, asked } = await starting(t, [2])
   write()
   await started
@@ -87,7 +90,7 @@ test('without a member list, a node that Kubernetes has lost is not asked', asyn
 
 type Running = Awaited<ReturnType<typeof starting>>
 
-/** Starts the speaker, and returns a function that lists the targets of a Service for each hop. */
+/** Completes the speaker's start, and returns a function that lists a Service's forwarding target for each hop. */
 async function finishStart({ write, started, speaker, lists }: Running) {
   write()
   await started
@@ -99,7 +102,7 @@ async function finishStart({ write, started, speaker, lists }: Running) {
 }
 
 for (const protocol of ['Layer 2', 'BGP']) {
-  test(`Finder forwards to the former node after an address has moved to another Service, with ${protocol}`, async (t) => {
+  test(`ForwardingRuleSync forwards to the previous node after an address moves to another Service, with ${protocol}`, async (t) => {
     const running = await starting(t, [2])
     const { objects, lists, clock } = running
     const listTargets = await finishStart(running)
@@ -122,7 +125,7 @@ for (const protocol of ['Layer 2', 'BGP']) {
   })
 }
 
-test('Finder forwards in the advertised network, and leaves out a node that would filter the packets', async (t) => {
+test('ForwardingRuleSync forwards on the advertised network and skips nodes whose rp_filter would drop the packets', async (t) => {
   const running = await starting(t, [1, 2])
   const { objects, links, strictLinks, finder } = running
   const listTargets = await finishStart(running)
@@ -146,10 +149,10 @@ test('Finder forwards in the advertised network, and leaves out a node that woul
   assert.deepEqual([(await listTargets())?.[0], finder.limitation], ['172.16.0.2', null])
   finder.topology.updateOthers([])
   finder.changed()
-  assert.equal((await listTargets())?.[0], '172.16.0.2', 'the address stays known while the speaker is away')
+  assert.equal((await listTargets())?.[0], '172.16.0.2', 'the node address stays cached while its speaker is down')
 })
 
-test('Finder admits packets on the advertised interface only, and follows its rp_filter', async (t) => {
+test('ForwardingRuleSync admits packets only on the advertised interface and tracks its rp_filter setting', async (t) => {
   const running = await starting(t, [1, 2])
   const { objects, links, strictLinks, finder, lists } = running
   const listTargets = await finishStart(running)
@@ -176,7 +179,7 @@ test('Finder admits packets on the advertised interface only, and follows its rp
   assert.deepEqual(await listLinks(), ['ingress eth0'])
 })
 
-test('Finder reports connections that its reverse-path check keeps from being forwarded', async (t) => {
+test('ForwardingRuleSync reports connections that its reverse-path check excludes from forwarding', async (t) => {
   const running = await starting(t, [1, 2, 3])
   const { objects, links, strictLinks, finder } = running
   const listTargets = await finishStart(running)
@@ -206,7 +209,7 @@ test('Finder reports connections that its reverse-path check keeps from being fo
   assert.equal(await readLimitation([2, 3]), '')
 })
 
-test('Finder follows the source ranges of a Service as a speaker keeps it, and reports too many', async (t) => {
+test('ForwardingRuleSync applies loadBalancerSourceRanges of a cached Service and reports when they exceed the limit', async (t) => {
   const running = await starting(t, [2])
   const listTargets = await finishStart(running)
   const [service] = served(1, [2])
@@ -231,7 +234,7 @@ const OBSTACLES: readonly (readonly [readonly Link[], RegExp])[] = [
   [[{ ...UPLINK, name: 'wg0', mac: null, noArp: true }], /^no other node has its InternalIP/],
 ]
 for (const [now, why] of OBSTACLES) {
-  test(`the search ends and comes back with the links ${now.map(({ name }) => name).join()}`, async (t) => {
+  test(`ForwardingRuleSync disables forwarding while the node has the unsupported links ${now.map(({ name }) => name).join()}, then re-enables it`, async (t) => {
     const { started, write, links, finder, asked } = await starting(t, [2])
     write()
     await started

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Follows the speaker's plans, and tells the program `connections` whom to ask and what to reject. */
+/**
+ * Translates the speaker's announcement plans into rules for the forwarding agent (the `connections` container): the
+ * nodes to which packets of unknown connections are forwarded, and the addresses whose packets are rejected.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import type { ConnectionRules } from '../../../connections/client.ts'
 import type { ConnectionList, ConnectionSearch } from '../../../connections/codec.ts'
@@ -25,40 +28,54 @@ import { TopologyTracker, type TopologyTrackerOptions } from './topology-tracker
 
 export type FinderOptions = Readonly<{
   node: string
-  /** False: only the rule that rejects is written. */
+  /** Whether connections are forwarded. If false, only the reject rule is written. */
   finds: boolean
   rules: Pick<ConnectionRules, 'set' | 'retain' | 'begin' | 'written'>
   links: Pick<Links, 'list' | 'onChange'>
   excludeInterfaces: readonly NamePattern[]
   kernel: TopologyTrackerOptions['kernel']
-  /** Null: there is no member list. Then each Node counts as having the rules, until Kubernetes has lost the Node. */
+  /**
+   * Reachability of the forwarding targets, or null without a memberlist. Every Node is then assumed to have the
+   * forwarding rules until Kubernetes considers it lost.
+   */
   presence: Pick<Presence, 'asksOn'> | null
-  /** Whether the memberlist's link is down or has just returned. Unset: never. */
+  /** Returns whether the memberlist's link is down or has just come back up. Defaults to false. */
   isLinkDown?: () => boolean
   clock: Clock
 }>
 
-/** The interfaces on which the packets of an address arrive, and by which their copies leave. */
+/** The interfaces on which the packets of an address arrive and through which they are forwarded. */
 type PacketPath = Pick<ForwardingTargets, 'ingress' | 'egress'> & Readonly<{ hasTransitSenders: boolean }>
 
-/** A node without its rules would reset the connections that come with an address, so it waits for them. Not longer than this. */
+/**
+ * Maximum time that the speaker delays announcing until the first forwarding rules are written. A node without rules
+ * would reset the connections of an address that it takes over.
+ */
 const FIRST_RULES_MS = 2000
 const NOTHING: ConnectionList = { finds: [], rejects: [] }
 const NO_SEGMENT = new NodeSegment([], () => false)
 
+/** Keeps the forwarding agent's connection forwarding and reject rules in sync with the speaker's plans. */
 export class Finder {
   readonly topology: TopologyTracker
-  /** After the first `settled`, it resolves when the rules are written, or the time for that is over. */
+  /**
+   * Resolves when the first rules are written or that write times out. Valid after the first call to `onAllPlanned`.
+   */
   written: Promise<void> = Promise.resolve()
   readonly #options: FinderOptions
   readonly #listeners: (() => void)[] = []
   readonly #watchers: (() => void)[] = []
   readonly #history: AddressHistory
-  /** By Service, why some forwarding targets or source ranges are left out. Most Services have no entry. */
+  /**
+   * The reason why some forwarding targets or source ranges are omitted, by Service key. Most Services have no entry.
+   */
   readonly #filtered = new Map<string, string>()
-  /** By Service, why forwarding can reset a connection whose conntrack entry was lost. Most Services have no entry. */
+  /**
+   * The reason why forwarding can reset a connection whose conntrack entry was lost, by Service key. Most Services have
+   * no entry.
+   */
   readonly #resetRisks = new Map<string, ResetRisk>()
-  /** By IP family and ingress interfaces. */
+  /** Cached forwarding targets, keyed by IP family and ingress interfaces. */
   readonly #targets = new Map<string, ForwardingTargets>()
   #forwardingLinks: readonly Link[] = []
   #phase: 'planning' | 'writing' | 'ready' = 'planning'
@@ -76,38 +93,38 @@ export class Finder {
     options.links.onChange(() => this.#linksChanged())
   }
 
-  /** The listener is called when all Services must be planned again. */
+  /** Registers a listener that is called when all Services must be replanned. */
   onChange(listener: () => void): void {
     this.#listeners.push(listener)
   }
 
-  /** The listener is called when `nodes` or `obstacle` may have changed. */
+  /** Registers a listener that is called when `nodes` or `disabledReason` may have changed. */
   onSurroundings(listener: () => void): void {
     this.#watchers.push(listener)
   }
 
-  /** The Nodes of the last plan. */
+  /** The Nodes used for the most recent forwarding plan. */
   get nodes(): Model['nodes'] | undefined {
     return this.#around?.nodes
   }
 
-  /** Call this when `presence` has other answers. */
+  /** Requests a replan of all Services. Must be called when the reachability of a node changes. */
   changed(): void {
     this.#segments = null
     for (const listener of this.#listeners) listener()
   }
 
-  /** The speaker announces nothing before this is true. */
+  /** Whether the first rules were written or timed out. The speaker announces nothing until then. */
   get isReady(): boolean {
     return this.#phase === 'ready'
   }
 
-  /** Why the search stays off on this node; null if it does not, or if that is not known yet. */
+  /** The reason why connection forwarding is disabled on this node; null if it is enabled or not yet checked. */
   get obstacle(): string | null {
     return this.#around?.found.obstacle ?? null
   }
 
-  /** Why the connections of some Service are not all forwarded; null if all are. */
+  /** The reason why some connections of a Service are not forwarded; null if all are forwarded. */
   get limitation(): string | null {
     return this.#filtered.values().next().value ?? null
   }
@@ -118,17 +135,17 @@ export class Finder {
     return first ? { service: first[0], cause: first[1] } : null
   }
 
-  /** Reads the settings of the kernel again, whose changes cause no event. */
+  /** Rereads the kernel's rp_filter settings and default route, because no event reports their changes. */
   refresh(): void {
     if (this.#around) this.topology.updateOwn(this.#around.nodes, this.#forwardingLinks)
   }
 
-  /** Cancels all timers. */
+  /** Cancels the timers that retain the rules of released addresses. */
   close(): void {
     this.#history.close()
   }
 
-  /** Takes the plans of a Service. */
+  /** Updates the forwarding and reject rules of a Service from its Layer 2 and BGP plans. */
   planned({ service, endpoints }: Known, { l2, bgp }: Plans, { world, restsOn }: Omit<Site, 'node'>): void {
     const { node, finds, rules } = this.#options
     const rejects = bgp?.announce ? service.ingress.flatMap(({ ip }) => parseIp(ip) ?? []) : []
@@ -152,7 +169,7 @@ export class Finder {
     rules.set(service.key, { finds: all, rejects })
   }
 
-  /** The Service `namespace/name` is gone. */
+  /** Removes the forwarding rules of the deleted Service `namespace/name`. */
   forget(key: string): void {
     this.#history.assign(key, [])
     this.#filtered.delete(key)
@@ -160,15 +177,19 @@ export class Finder {
     this.#options.rules.set(key, NOTHING)
   }
 
-  /** Call this when all Services are planned. */
+  /** Starts writing rules to the forwarding agent. Must be called after all Services are planned. */
   settled(world: World): void {
-    if (this.#options.finds) this.#surroundingsOf(world.model.nodes) // also without a Service, for `obstacle`
+    // Sets `disabledReason` even if there is no Service.
+    if (this.#options.finds) this.#surroundingsOf(world.model.nodes)
     if (this.#phase !== 'planning') return
     this.#phase = 'writing'
     this.written = this.#begin()
   }
 
-  /** Returns what all ports of an address share: the target of each hop, and the interfaces on which packets are forwarded. */
+  /**
+   * Returns the part of a forwarding rule that all ports of an address share: the target of each hop, and the
+   * interfaces on which packets are forwarded.
+   */
   #describeEntry(
     key: string,
     { ip, ask, returnTo }: Search,
@@ -195,7 +216,10 @@ export class Finder {
     this.changed()
   }
 
-  /** Each Pod that comes or goes changes the links, and nearly never what they say. */
+  /**
+   * Requests a replan only if a link change affects forwarding. Every Pod start or stop changes the links, and almost
+   * none of those changes matter.
+   */
   #linksChanged(): void {
     const before = this.#around
     if (!before) return
@@ -207,7 +231,8 @@ export class Finder {
   }
 
   #surroundingsOf(nodes: Model['nodes']): SearchSurroundings {
-    // A network manager removes the addresses of a link without carrier. The rules must be in place when it returns.
+    // A network manager removes the addresses of a link without carrier. Keep the previous links so that the rules are
+    // still installed when the carrier returns.
     const links = this.#around && this.#options.isLinkDown?.() ? this.#around.links : this.#options.links.list()
     if (this.#around?.nodes !== nodes || this.#around.links !== links) {
       this.#around = { nodes, links, found: surroundingsOf(this.#options.node, nodes, links) }
@@ -220,7 +245,7 @@ export class Finder {
     return this.#around.found
   }
 
-  /** For each address of the Service, the nodes that this one reaches in the network in which its packets arrive. */
+  /** Returns, for each address of the Service, the nodes that this node can reach on the address's ingress network. */
   #chooseSegments(service: AnnouncedService, world: World) {
     const { node, excludeInterfaces } = this.#options
     const paths: Partial<Record<Family, PacketPath>> = {}

@@ -23,23 +23,37 @@ const peerAt = (address: string) => ({ ...peer(address, ['a']), address: ip(addr
 const BGP = [bgpAd(['a'])]
 
 const INGRESS_CASES = [
-  { name: 'the network that contains the address', address: '172.16.0.80', l2: advertiseOn(), expected: ['ext0'] },
-  { name: 'the named interface', l2: advertiseOn('ext0'), expected: ['ext0'] },
   {
-    name: 'the named interface that contains the address',
+    name: 'returns the interface whose network contains the address',
+    address: '172.16.0.80',
+    l2: advertiseOn(),
+    expected: ['ext0'],
+  },
+  { name: 'returns the interface that the L2Advertisement names', l2: advertiseOn('ext0'), expected: ['ext0'] },
+  {
+    name: 'prefers the named interface whose network contains the address',
     address: '172.16.0.80',
     l2: advertiseOn('eth0', 'ext0'),
     expected: ['ext0'],
   },
-  { name: 'all named interfaces', l2: advertiseOn('eth0', 'ext0'), expected: ['eth0', 'ext0'] },
-  { name: 'unknown for an address outside all networks', l2: advertiseOn(), expected: null },
   {
-    name: 'the interface of the BGP peers',
+    name: 'returns all named interfaces if none contains the address',
+    l2: advertiseOn('eth0', 'ext0'),
+    expected: ['eth0', 'ext0'],
+  },
+  { name: 'returns null for an address outside all local networks', l2: advertiseOn(), expected: null },
+  {
+    name: 'returns the interface that leads to the BGP peers',
     bgp: BGP,
     peers: ['172.16.0.253', '172.16.0.254'].map(peerAt),
     expected: ['ext0'],
   },
-  { name: 'unknown for a multihop peer', bgp: BGP, peers: ['172.16.0.254', '10.1.1.1'].map(peerAt), expected: null },
+  {
+    name: 'returns null if a BGP peer is multihop',
+    bgp: BGP,
+    peers: ['172.16.0.254', '10.1.1.1'].map(peerAt),
+    expected: null,
+  },
 ]
 for (const { name, address = '203.0.113.80', expected, ...input } of INGRESS_CASES) {
   test(`findIngressLinks: ${name}`, () => {
@@ -50,35 +64,55 @@ for (const { name, address = '203.0.113.80', expected, ...input } of INGRESS_CAS
   })
 }
 
-/** Node a chooses the address of node b. `published` is undefined if b has published nothing. */
+/** In each case node a chooses the address of node b. `published` is undefined if b has published no metadata. */
 const TARGET_CASES = [
-  { name: 'the InternalIP on its own network', ingress: ['eth0'], published: ['172.16.0.2'], expected: '192.168.1.2' },
-  { name: 'the address in the ingress network', ingress: ['ext0'], published: ['172.16.0.2'], expected: '172.16.0.2' },
   {
-    name: 'the InternalIP if its filter is loose',
+    name: 'uses the InternalIP if it is on the ingress network',
+    ingress: ['eth0'],
+    published: ['172.16.0.2'],
+    expected: '192.168.1.2',
+  },
+  {
+    name: 'uses the published address on the ingress network',
+    ingress: ['ext0'],
+    published: ['172.16.0.2'],
+    expected: '172.16.0.2',
+  },
+  {
+    name: 'falls back to the InternalIP if its rp_filter is loose',
     ingress: ['ext0'],
     published: [],
     isStrict: false,
     expected: '192.168.1.2',
   },
-  { name: 'none if its filter is strict', ingress: ['ext0'], published: [], expected: undefined },
-  { name: 'none if only our own filter is known, and strict', ingress: ['ext0'], expected: undefined },
-  { name: 'none for two ingress networks', ingress: ['eth0', 'ext0'], published: ['172.16.0.2'], expected: undefined },
   {
-    name: 'none for an unknown ingress and two shared networks',
+    name: 'skips a node whose InternalIP has a strict rp_filter',
+    ingress: ['ext0'],
+    published: [],
+    expected: undefined,
+  },
+  { name: 'skips a node without metadata if the local rp_filter is strict', ingress: ['ext0'], expected: undefined },
+  {
+    name: 'skips a node with a strict rp_filter if there are two ingress networks',
+    ingress: ['eth0', 'ext0'],
+    published: ['172.16.0.2'],
+    expected: undefined,
+  },
+  {
+    name: 'skips a node with a strict rp_filter if the ingress is unknown and two networks are shared',
     ingress: null,
     published: ['172.16.0.2'],
     expected: undefined,
   },
   {
-    name: 'the InternalIP if only local bridges exist besides',
+    name: 'uses the InternalIP if all other addresses belong to local bridges',
     ingress: null,
     published: ['172.17.0.1'],
     expected: '192.168.1.2',
   },
 ]
 for (const { name, ingress, published: addresses, isStrict = true, expected } of TARGET_CASES) {
-  test(`chooseTargets: ${name}`, () => {
+  test(`chooseForwardingTargets: ${name}`, () => {
     const published = new Map([['a', describeOwnLinks(LINKS, [ip('192.168.1.1')], () => true)]])
     if (addresses) published.set('b', { addresses: addresses.map(ip), isStrict })
     const all = [
@@ -91,7 +125,7 @@ for (const { name, ingress, published: addresses, isStrict = true, expected } of
   })
 }
 
-test('describeOwnLinks leaves out the InternalIP, floating addresses and host addresses', () => {
+test('buildLocalForwardingMetadata omits the InternalIP, floating addresses and /32 addresses', () => {
   const floating = { address: '172.16.0.9', prefixBits: 24, mayFloat: true }
   const outside = { ...UPLINK, name: 'ext0', addresses: [floating, { address: '172.16.0.1', prefixBits: 24 }] }
   const links = [UPLINK, outside, makeLink('pod0', '10.244.0.1', 32)]
@@ -99,7 +133,7 @@ test('describeOwnLinks leaves out the InternalIP, floating addresses and host ad
   assert.deepEqual(own, { addresses: [ip('172.16.0.1')], isStrict: false })
 })
 
-test('describeOwnLinks takes a host address that an on-link route contains, unless the link has another address', () => {
+test('buildLocalForwardingMetadata uses a /32 or /128 inside an on-link route unless the link has another address', () => {
   const vipFirst = [
     { address: '172.18.0.9', prefixBits: 32 },
     { address: '172.18.0.1', prefixBits: 24 },
@@ -115,7 +149,7 @@ test('describeOwnLinks takes a host address that an on-link route contains, unle
   assert.deepEqual(addresses.map(formatIp), ['172.16.0.1', '172.18.0.1', '2001:db8::1'])
 })
 
-test('decodeForwardingMetadata reads what was encoded, and ignores an address that is cut off', () => {
+test('decodeForwardingMetadata round-trips encoded metadata and ignores a truncated address', () => {
   const metadata = { addresses: [ip('172.16.0.1'), ip('2001:db8::1')], isStrict: true }
   const bytes = Uint8Array.from(encodeForwardingMetadata(metadata).flat())
   assert.deepEqual(decodeForwardingMetadata(bytes), metadata)

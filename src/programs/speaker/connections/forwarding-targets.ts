@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Chooses the address by which this node forwards to each other node. Pure.
+ * Chooses the next-hop address through which this node forwards connections to each other node. Performs no I/O.
  *
- * A forwarded packet keeps the client's source address, so a strict reverse-path filter (RFC 3704 §2.2) accepts it only on the
- * interface that leads to the client. Packets are therefore forwarded in the network in which they arrive. The InternalIP is
- * the fallback, unless its interface has a strict filter: the connection would hang there instead of being reset.
+ * A forwarded packet keeps the client's source address, so a strict reverse-path filter (RFC 3704 §2.2) accepts it only
+ * on the interface that leads to the client. Packets are therefore forwarded on the network on which they arrive. The
+ * InternalIP is the fallback, unless its interface has a strict filter: the connection would hang there instead of
+ * being reset.
  */
 import { type Family, type Ip, parseIp, sameIp, WIDTH } from '../../../lib/ip.ts'
 import { type Link, networksOf } from '../../../lib/net.ts'
@@ -14,33 +15,37 @@ import { list } from '../../../model/wording.ts'
 import type { ForwardingMetadata } from '../ring/forwarding-metadata.ts'
 import type { LinkedNode } from './surroundings.ts'
 
-/** What this node knows about its own interfaces and those of the other nodes. */
+/** The interfaces of this node and the addresses that other nodes publish, from which forwarding targets are chosen. */
 export type ForwardingTopology = Readonly<{
   node: string
   /** The links of this node that have an address. */
   links: readonly Link[]
-  /** By node, what its speaker has last published. This node is included. */
+  /** The forwarding metadata that each node's speaker last published, by node name. Includes this node. */
   published: ReadonlyMap<string, ForwardingMetadata>
   /** The interface of the IPv4 default route; null if there is none. */
   defaultLink: string | null
 }>
 
+/** The nodes to which connections for an address can be forwarded, with the interfaces involved. */
 export type ForwardingTargets = Readonly<{
-  /** The nodes that can be reached, this one included, in the order of their addresses. */
+  /** The reachable nodes, including this node, sorted by address. */
   nodes: readonly LinkedNode[]
   /** The nodes whose reverse-path filter would drop the packets. */
   filtered: readonly string[]
   /** The interfaces on which the packets may arrive. */
   ingress: readonly string[]
-  /** By node, the interface of this node that leads to its address in `nodes`. For this node, that of its InternalIP. */
+  /**
+   * The local interface that leads to each node's address in `nodes`, by node name. For this node, the interface of its
+   * InternalIP.
+   */
   egress: ReadonlyMap<string, string | undefined>
-  /** There is one ingress interface, and this node has an address on it that the others know. */
+  /** Whether there is exactly one ingress interface and this node has an address on it that the other nodes know. */
   hasOwnAddress: boolean
 }>
 
 /**
- * Returns what this node publishes: one address of each family on each link that has no InternalIP of that family, and
- * whether the filter on the link of an IPv4 InternalIP is strict.
+ * Builds the forwarding metadata that this node publishes: one address per IP family for each link that has no
+ * InternalIP of that family, and whether rp_filter is strict on the link of an IPv4 InternalIP.
  */
 export function describeOwnLinks(
   links: readonly Link[],
@@ -56,8 +61,9 @@ export function describeOwnLinks(
 }
 
 /**
- * A /32 or /128 counts only inside an on-link route, because some network plugins put one on the interface of each Pod. It
- * comes last, because floating addresses have that form, too.
+ * Selects the address of a link to publish. A /32 or /128 is eligible only inside an on-link route, because some CNI
+ * plugins put such an address on each Pod's interface. It has the lowest priority because floating addresses have the
+ * same form.
  */
 function selectOwnAddress(link: Link, family: Family): Ip | undefined {
   const networks = networksOf([link])
@@ -68,7 +74,10 @@ function selectOwnAddress(link: Link, family: Family): Ip | undefined {
     .find((ip) => ip.family === family && networks.some((network) => contains(network, ip)))
 }
 
-/** `nodes`: the nodes of one family with their InternalIPs. `known`: the result of `findIngressLinks`. */
+/**
+ * Chooses the address through which each node is reached for connection forwarding. `nodes` holds the nodes of one IP
+ * family with their InternalIPs. `configuredIngress` is the result of `findIngressLinks`.
+ */
 export function chooseTargets(
   nodes: readonly LinkedNode[],
   known: readonly string[] | null,
@@ -81,7 +90,8 @@ export function chooseTargets(
   const reachable = nodes.flatMap(({ name, address: internalIp }) => {
     const address = [internalIp, ...listAddresses(name, internalIp.family, topology)].find(isOnIngress)
     if (address) return { name, address }
-    // Nodes of one cluster mostly have the same settings. Linux has no rp_filter for IPv6.
+    // Fall back to the local setting, because the nodes of a cluster are usually configured alike. Linux has no
+    // rp_filter for IPv6.
     const isStrict = (published.get(name) ?? published.get(node))?.isStrict === true && internalIp.family === 'ipv4'
     if (name === node || !isStrict) return { name, address: internalIp }
     filtered.push(name)
@@ -102,7 +112,9 @@ export function chooseTargets(
   }
 }
 
-/** Explains why connections to `address` are not forwarded to `nodes`, and what to do. */
+/**
+ * Returns a message with a remediation for connections to `address` that the reverse-path filter of `nodes` would drop.
+ */
 export function explainFiltered(address: string, nodes: readonly string[], ingress: readonly string[]): string {
   const cause =
     ingress.length === 1
@@ -118,14 +130,20 @@ export function explainFiltered(address: string, nodes: readonly string[], ingre
   )
 }
 
-/** The published addresses of a node. One that this node has, too, belongs to a local bridge such as docker0. */
+/**
+ * Returns the addresses that a node published. Omits addresses that this node also has, because they belong to a local
+ * bridge such as docker0.
+ */
 function listAddresses(name: string, family: Family, { node, published }: ForwardingTopology): readonly Ip[] {
   const own = name === node ? [] : (published.get(node)?.addresses ?? [])
   const addresses = published.get(name)?.addresses ?? []
   return addresses.filter((ip) => ip.family === family && !own.some((other) => sameIp(ip, other)))
 }
 
-/** Any network that this node shares with another one may lead to clients, and so may the default route. */
+/**
+ * Returns the interfaces that may lead to clients: every network shared with another node, and the default route's
+ * interface.
+ */
 function guessIngressLinks(nodes: readonly LinkedNode[], topology: ForwardingTopology): readonly string[] {
   const { node, links, defaultLink } = topology
   const addresses = nodes.flatMap(({ name, address }) =>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Determines the interfaces on which the packets for a Service address arrive at this node. Pure. */
+/** Determines the interfaces on which the packets for a Service address arrive at this node. Performs no I/O. */
 import type { Ip } from '../../../lib/ip.ts'
 import type { Link } from '../../../lib/net.ts'
 import { onLink } from '../../../lib/on-link.ts'
@@ -7,7 +7,9 @@ import type { BgpAdvertisement, L2Advertisement } from '../../../model/advertise
 import type { Peer } from '../../../model/peer.ts'
 import { admits } from '../../../plan/bgp-routes.ts'
 
-/** The advertisements of one Service, and what they mean on one node. */
+/**
+ * The advertisements of one Service, with the BGP peers and links needed to find its ingress interfaces on one node.
+ */
 export type IngressInput = Readonly<{
   node: string
   l2: readonly L2Advertisement[]
@@ -18,8 +20,9 @@ export type IngressInput = Readonly<{
 }>
 
 /**
- * Returns the names of the interfaces, sorted. The result is null if the configuration does not decide it: for an address
- * outside the node's networks whose L2Advertisement names no interface, and for a BGP peer behind a router.
+ * Returns the sorted names of the interfaces on which packets for `ip` arrive. Returns null if the configuration does
+ * not determine them: for an address outside the node's networks whose L2Advertisement names no interface, and for a
+ * multihop BGP peer.
  */
 export function findIngressLinks(ip: Ip, input: IngressInput): readonly string[] | null {
   const names = [...findLayer2Links(ip, input), ...findBgpLinks(input)]
@@ -27,7 +30,10 @@ export function findIngressLinks(ip: Ip, input: IngressInput): readonly string[]
   return known.length === 0 || known.length < names.length ? null : [...new Set(known)].toSorted()
 }
 
-/** Clients and routers resolve an address only in the network that contains it. */
+/**
+ * Returns the ingress interfaces for Layer 2. Clients and routers resolve an address only on the network that contains
+ * it.
+ */
 function findLayer2Links(ip: Ip, { node, l2, links }: IngressInput): readonly (string | undefined)[] {
   const ads = preferOwn(l2, node)
   if (ads.length === 0) return []
@@ -46,7 +52,10 @@ function findBgpLinks({ node, bgp, peers, links }: IngressInput): readonly (stri
     .map(({ address, interface: name }) => name ?? (address ? onLink(address, links)?.link.name : undefined))
 }
 
-/** A node that no advertisement selects any more still forwards, on the interfaces that the other nodes use. */
+/**
+ * Returns the advertisements that select the node, or all of them if none does. A node that is no longer selected still
+ * forwards connections, on the interfaces that the other nodes use.
+ */
 function preferOwn<Ad extends Readonly<{ nodes: ReadonlySet<string> }>>(
   ads: readonly Ad[],
   node: string,

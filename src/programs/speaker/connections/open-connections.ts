@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Connects the finder with the program `connections`, the ring and the end of the speaker. */
+/**
+ * Sets up connection forwarding: connects the rule sync to the forwarding agent (the `connections` container), the
+ * memberlist and the speaker's shutdown.
+ */
 import { ConnectionRules } from '../../../connections/client.ts'
 import type { NamePattern } from '../../../l2/scan.ts'
 import { systemClock as clock, type Timer, within } from '../../../lib/clock.ts'
@@ -22,9 +25,12 @@ export type ConnectionsOptions = Readonly<{
   socketPath: string
   links: Links
   excludeInterfaces: readonly NamePattern[]
-  /** Without it every Node counts as having the program. */
+  /** The memberlist. If null, every Node is assumed to run the forwarding agent. */
   membership: OpenMembership | null
-  /** Whether the next Pod on this node, if any, lacks the program. Unset: that cannot be known. */
+  /**
+   * Resolves to true if no later speaker Pod on this node will have the forwarding agent. Undefined if that cannot be
+   * determined.
+   */
   isLast: (() => Promise<boolean>) | undefined
   log: Log
 }>
@@ -32,20 +38,29 @@ export type ConnectionsOptions = Readonly<{
 export type OpenConnections = Readonly<{
   finder: Finder
   read(): SearchReading
-  /** Counts the open connections that entered at this node; null if the node does not forward, or the agent does not answer. */
+  /**
+   * Counts the open connections that entered at this node. Resolves to null if the node does not forward or the agent
+   * does not respond.
+   */
   countOpenConnections(): Promise<number | null>
-  /** Runs `withdraw`. Afterwards the rules stay for the next speaker, or go if none follows. */
+  /**
+   * Runs `withdraw` and stops forwarding updates. The rules stay installed for the next speaker, or are removed if
+   * there will be none.
+   */
   stop(withdraw: () => Promise<void>): Promise<void>
 }>
 
-/** Time limit for removing the rules. */
+/** Timeout for removing the forwarding rules at shutdown. */
 const REMOVE_MS = 1000
-/** Time limit for counting connections. The agent reads the whole conntrack table for that. */
+/** Timeout for counting connections, which makes the agent read the whole conntrack table. */
 const COUNT_MS = 10_000
-/** How often the reverse-path filter is read, whose changes cause no event. */
+/** Interval for polling rp_filter, because no event reports its changes. */
 const REFRESH_MS = 10_000
 
-/** Never throws for a program that is missing: the speaker goes on without it, and tries again. */
+/**
+ * Creates and starts connection forwarding for the speaker. Does not throw if the forwarding agent is missing: the
+ * speaker continues without it and retries.
+ */
 export function openConnections(options: ConnectionsOptions): OpenConnections {
   const { node, mode, socketPath, links, excludeInterfaces, membership, isLast, log } = options
   const fault = () => ('why' in rules.state ? rules.state.why : null)
@@ -60,10 +75,10 @@ export function openConnections(options: ConnectionsOptions): OpenConnections {
     socketPath,
     clock,
     onChange({ code }) {
-      // The rules outlive a program that has gone.
+      // The rules stay in the kernel after the agent exits.
       if (code === 'writing' || code === 'failing') hasRules = code === 'writing'
       if (code === 'writing') log.info('the program "connections" has written its rules')
-      // Both containers start together, and either may be the first.
+      // The speaker and agent containers start in either order, so a missing agent is not a warning at first.
       else if (code !== 'starting') log[finder.isReady ? 'warn' : 'info'](fault() ?? '')
       say()
     },
@@ -123,7 +138,10 @@ export function openConnections(options: ConnectionsOptions): OpenConnections {
   }
 }
 
-/** Also logs each new limitation, since a speaker on a directory of manifests writes no status. */
+/**
+ * Polls the kernel settings that affect forwarding. Also logs each new limitation, because a speaker that runs from a
+ * directory of manifests writes no status.
+ */
 function refreshPeriodically(
   finder: Finder,
   { log, rules, onRefresh }: Readonly<{ log: Log; rules: ConnectionRules; onRefresh(): void }>,

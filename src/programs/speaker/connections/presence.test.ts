@@ -11,43 +11,71 @@ const POST = { name: 'a', at: { address: '192.0.2.1', port: 7946 } }
 const WITH = { announces: true, finds: true }
 const STARTING = { announces: false }
 
-/** `linkDown`: probes time out while this node's own link is down. */
+/** Simulated result of a TCP probe. `linkDown` means that probes time out while the local link is down. */
 type Answer = 'refused' | 'timeout' | 'unreachable' | 'linkDown'
 
-/** What the ring says of node `a`, or how it answers knocks for the next milliseconds. */
+/** A test step: the memberlist state of node `a`, or the result of its probes for the next `forMs` milliseconds. */
 type Step = MannedPost['metadata'] | 'gone' | 'expected' | readonly [answer: Answer, forMs: number]
 
 const CASES: readonly (readonly [string, readonly Step[], boolean | undefined])[] = [
-  ['a speaker with the rules asks on', [WITH], true],
-  ['a speaker without them does not', [{ announces: true }], false],
-  ['nor does the speaker of MetalLB', [null], false],
-  ['a node that never had a speaker is not asked', ['gone'], undefined],
-  ['the rules outlive a speaker', [WITH, 'gone', ['refused', 60_000]], true],
-  ['and count while the next one starts', [WITH, 'gone', ['refused', 5000], STARTING], true],
-  ['but not if that one runs without them', [WITH, 'gone', STARTING, { announces: true }], false],
-  ['a node without power is left out after 3 s', [WITH, 'gone', ['timeout', 3001]], undefined],
-  ['Presence keeps a node through a link flap', [WITH, 'gone', ['timeout', 2400], ['refused', 5000]], true],
+  ['NodeReachability treats a speaker with forwarding rules as able to forward', [WITH], true],
+  ['NodeReachability treats a speaker without forwarding rules as unable to forward', [{ announces: true }], false],
+  ['NodeReachability treats an upstream MetalLB speaker as unable to forward', [null], false],
+  ['NodeReachability excludes a node that never had a speaker', ['gone'], undefined],
   [
-    'Presence keeps a node through a flap with ICMP errors',
+    'NodeReachability keeps forwarding through a running node after its speaker exits',
+    [WITH, 'gone', ['refused', 60_000]],
+    true,
+  ],
+  [
+    'NodeReachability keeps forwarding through a node while its next speaker starts',
+    [WITH, 'gone', ['refused', 5000], STARTING],
+    true,
+  ],
+  [
+    'NodeReachability treats a node as unable to forward once its next speaker announces without rules',
+    [WITH, 'gone', STARTING, { announces: true }],
+    false,
+  ],
+  [
+    'NodeReachability drops a powered-off node after 3 s of probe timeouts',
+    [WITH, 'gone', ['timeout', 3001]],
+    undefined,
+  ],
+  ['NodeReachability keeps a node through a link flap', [WITH, 'gone', ['timeout', 2400], ['refused', 5000]], true],
+  [
+    'NodeReachability keeps a node through a link flap with ICMP errors',
     [WITH, 'gone', ['unreachable', 2400], ['refused', 5000]],
     true,
   ],
-  ['Presence drops a node after 3 s of ICMP errors', [WITH, 'gone', ['unreachable', 3001]], undefined],
+  ['NodeReachability drops a node after 3 s of ICMP errors', [WITH, 'gone', ['unreachable', 3001]], undefined],
   [
-    'Presence counts no probe while its own link is down',
+    'NodeReachability ignores failed probes while the local link is down',
     [WITH, 'gone', ['linkDown', 60_000], ['timeout', 2400]],
     true,
   ],
   [
-    'Presence counts again when its own link is back',
+    'NodeReachability counts failed probes again when the local link is back up',
     [WITH, 'gone', ['linkDown', 60_000], ['timeout', 3001]],
     undefined,
   ],
-  ['one lost knock means nothing', [WITH, 'gone', ['timeout', 400], ['refused', 5000]], true],
-  ['a node that has booted has no rules', [WITH, 'gone', ['timeout', 3001], 'expected', STARTING], false],
-  ['a speaker that is back ends the knocking', [WITH, 'gone', WITH, ['timeout', 5000]], true],
-  ['a speaker that died before ours started counts', ['expected', ['refused', 5000]], true],
-  ['unless its node is off', ['expected', ['timeout', 3001], 'expected'], undefined],
+  ['NodeReachability tolerates a single lost probe', [WITH, 'gone', ['timeout', 400], ['refused', 5000]], true],
+  [
+    'NodeReachability assumes that a rebooted node has no forwarding rules',
+    [WITH, 'gone', ['timeout', 3001], 'expected', STARTING],
+    false,
+  ],
+  ['NodeReachability stops probing a node when its speaker rejoins', [WITH, 'gone', WITH, ['timeout', 5000]], true],
+  [
+    'NodeReachability forwards through a node whose speaker exited before the local speaker started',
+    ['expected', ['refused', 5000]],
+    true,
+  ],
+  [
+    'NodeReachability drops an unreachable node whose speaker exited before the local speaker started',
+    ['expected', ['timeout', 3001], 'expected'],
+    undefined,
+  ],
 ]
 for (const [name, steps, expected] of CASES) {
   test(name, async () => {

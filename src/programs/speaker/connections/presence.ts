@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Which nodes can be asked for a connection. A node whose speaker is gone may still have its connections and its rules.
- * It may also have lost its power: then packets to it vanish, and its clients wait instead of hearing that their
- * connections are gone. So this class knocks at the port of the member list there. A kernel that runs refuses that.
+ * Tracks the nodes to which connections can be forwarded. A node whose speaker is down may still have its connections
+ * and forwarding rules. It may also have lost power, in which case forwarded packets are dropped and clients hang
+ * instead of receiving a reset. A TCP probe of the node's memberlist port distinguishes the two cases, because a
+ * running kernel refuses the connection.
  */
 import { type Clock, sleep } from '../../../lib/clock.ts'
 import { Fault } from '../../../lib/fault.ts'
@@ -11,57 +12,67 @@ import type { Network, SocketAddress } from '../../../lib/sockets.ts'
 import { supervise } from '../../../lib/supervise.ts'
 import type { Metadata } from '../ring/ring-metadata.ts'
 
-/** A node at which a speaker is, or should be. */
+/** A node that runs or should run a speaker, with its memberlist address and port. */
 export type Post = Readonly<{ name: string; at: SocketAddress }>
 
-/** `metadata` is null for MetalLB's speaker. */
+/** A forwarding target whose speaker is a live member. `metadata` is null for an upstream MetalLB speaker. */
 export type MannedPost = Post & Readonly<{ metadata: Pick<Metadata, 'announces' | 'finds'> | null }>
 
 export type PresenceOptions = Readonly<{
   network: Pick<Network, 'connectStream'>
   clock: Clock
   log: Log
-  /** Whether the cluster still has this Node. */
+  /** Returns whether a Node with this name still exists in the cluster. */
   isNode(name: string): boolean
-  /** Whether this node's own link is down, so that a failed probe says nothing about the other node. */
+  /**
+   * Returns whether the local link is down, in which case a failed probe does not indicate that the other node failed.
+   */
   isDetectionSuspended(): boolean
-  /** Called when `asksOn` has another answer for some node. */
+  /** Called when the result of `canForward` changes for any node. */
   onChange(): void
 }>
 
 const ANSWER_MS = 500
 /**
- * A node that answers no probe for this long is off. Until then the connections that are forwarded through it stall;
- * afterwards its own connections are reset. The limit outlasts a link flap of 1 s and the ARP retry that follows it.
+ * Time of continuous probe failures after which a node is treated as down. Until then the connections forwarded through
+ * it stall; afterwards the connections that it held are reset. The value covers a link flap of 1 s and the subsequent
+ * ARP retry.
  */
 const MAX_UNREACHABLE_MS = 3000
-/** Less than any machine needs to boot, which takes its rules away. */
+/** Interval between successful TCP probes. It is shorter than any reboot, which clears the node's forwarding rules. */
 const KNOCK_MS = 2000
 
 type Entry = { at: SocketAddress; asksOn: boolean; isAway: boolean }
 
+/** Tracks which nodes can receive forwarded connections, using the memberlist and TCP probes. */
 export class Presence {
   readonly #options: PresenceOptions
   readonly #entries = new Map<string, Entry>()
   readonly #closing = new AbortController()
-  /** They stay off until their speaker is back. */
+  /** Nodes that failed their probes. They stay excluded until their speaker rejoins. */
   #off = new Set<string>()
 
   constructor(options: PresenceOptions) {
     this.#options = options
   }
 
-  /** Whether the node has rules that pass a packet on; undefined: it cannot be asked at all. */
+  /**
+   * Returns whether the node has rules that forward a packet to the next hop, or undefined if the node cannot be a
+   * forwarding target at all.
+   */
   asksOn(name: string): boolean | undefined {
     return this.#entries.get(name)?.asksOn
   }
 
-  /** Takes the other live members of the ring, and the nodes at which a speaker should be and none is. */
+  /**
+   * Updates the forwarding targets from the other live members and from the nodes whose expected speaker is missing,
+   * and starts probing the nodes without a live speaker.
+   */
   update(members: readonly MannedPost[], unmanned: readonly Post[]): void {
     let hasChanged = false
     for (const { name, at, metadata } of members) {
       const before = this.asksOn(name)
-      // While a speaker starts, the rules of the one before it are in force.
+      // While a speaker starts, the rules of the previous speaker are still in effect.
       const asksOn = metadata !== null && (metadata.finds === true || (!metadata.announces && before === true))
       this.#entries.set(name, { at, asksOn, isAway: false })
       this.#off.delete(name)
@@ -70,7 +81,8 @@ export class Presence {
     this.#off = new Set(this.#off.values().filter((name) => this.#options.isNode(name)))
     for (const { name, at } of unmanned) {
       if (this.#entries.has(name) || this.#off.has(name)) continue
-      // The speakers that saw it go count on its rules, and a ring works only if all agree.
+      // The speakers that saw it leave assume that its rules remain, and the forwarding chain works only if all
+      // speakers agree.
       this.#entries.set(name, { at, asksOn: true, isAway: false })
       hasChanged = true
     }
@@ -81,20 +93,21 @@ export class Presence {
     if (hasChanged) this.#options.onChange()
   }
 
-  /** Ends all knocking. */
+  /** Stops all TCP probes. */
   close(): void {
     this.#entries.clear()
     this.#closing.abort()
   }
 
-  /** Knocks until the node is off, or its speaker is back. */
+  /** Probes a node until it is unreachable or its speaker rejoins. */
   async #follow(name: string, entry: Entry): Promise<void> {
     const { clock, log, isNode, isDetectionSuspended, onChange } = this.#options
     entry.isAway = true
     for (let failingSinceMs = clock.monotonicMs(); isNode(name); ) {
       const startMs = clock.monotonicMs()
       const answers = await this.#answers(entry.at)
-      // An ICMP error ends a probe at once, and must not use up the node's time any faster than a timeout does.
+      // An ICMP error fails a probe immediately. Wait for the rest of the timeout so that it does not count faster than
+      // a timed-out probe.
       const waitMs = answers ? KNOCK_MS : startMs + ANSWER_MS - clock.monotonicMs()
       if (waitMs > 0) await sleep(clock, waitMs, this.#closing.signal)
       if (this.#entries.get(name) !== entry) return
@@ -114,7 +127,7 @@ export class Presence {
       return true
     } catch (thrown) {
       if (!(thrown instanceof Fault)) throw thrown
-      // A fault of our own system says nothing about the other node.
+      // A local error does not indicate that the other node is down.
       return thrown.kind.code !== 'timeout' && thrown.kind.code !== 'unreachable'
     }
   }

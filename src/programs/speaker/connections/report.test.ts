@@ -9,30 +9,45 @@ const RISK = { resetRisk: { service: 'shop/web', cause: 'tooManyNodes' } } as co
 const blocked = (count: number) => ({ counters: { ...counters, blocked: count } })
 
 const CASES: readonly (readonly [string, Partial<SearchReading>, Partial<SearchReading>, RegExp])[] = [
-  ['all is well', {}, {}, /^12 forwarded$/],
-  ['only the rule that rejects', {}, { finds: false }, /^$/],
-  ['an obstacle', {}, { obstacle: 'IPVS' }, /^connectionsOff open connections are not kept: IPVS$/],
-  ['the program starts again', {}, { fault: 'absent' }, /^12 forwarded$/],
-  ['the program stays away', { fault: 'absent' }, { fault: 'absent' }, /^connectionsProgramMissing absent$/],
+  ['has only the connection count when healthy', {}, {}, /^12 forwarded$/],
+  ['is empty when only the reject rule is enabled', {}, { finds: false }, /^$/],
   [
-    'a firewall drops the packets',
+    'gives the reason why forwarding is disabled',
+    {},
+    { obstacle: 'IPVS' },
+    /^connectionsOff open connections are not kept: IPVS$/,
+  ],
+  ['ignores an agent restart', {}, { fault: 'absent' }, /^12 forwarded$/],
+  [
+    'reports an agent that stays unavailable',
+    { fault: 'absent' },
+    { fault: 'absent' },
+    /^connectionsProgramMissing absent$/,
+  ],
+  [
+    'reports a firewall that drops forwarded packets',
     blocked(1),
     blocked(2),
     /^12 forwarded,connectionsOff .* `ct state untracked` in OUTPUT$/,
   ],
-  ['a limitation that has just begun', {}, { limitation: 'strict' }, /^12 forwarded$/],
+  ['ignores a limitation seen in only one poll', {}, { limitation: 'strict' }, /^12 forwarded$/],
   [
-    'a limitation that lasts',
+    'reports a limitation seen in two polls',
     { limitation: 'strict' },
     { limitation: 'strict' },
     /^12 forwarded,connectionsOff strict$/,
   ],
-  ['a risk of resets that has just begun', {}, RISK, /^12 forwarded$/],
-  ['a risk of resets that lasts', RISK, RISK, /,connectionsResetRisk a connection to shop\/web .* at most 4 nodes/],
-  ['the firewall was opened', blocked(2), blocked(2), /^12 forwarded$/],
+  ['ignores a reset risk seen in only one poll', {}, RISK, /^12 forwarded$/],
+  [
+    'reports a reset risk seen in two polls',
+    RISK,
+    RISK,
+    /,connectionsResetRisk a connection to shop\/web .* at most 4 nodes/,
+  ],
+  ['clears the firewall finding when packets are no longer dropped', blocked(2), blocked(2), /^12 forwarded$/],
 ]
 for (const [name, before, now, expected] of CASES) {
-  test(`what a speaker reports: ${name}`, () => {
+  test(`connection forwarding status ${name}`, () => {
     const findings = searchFindings({ ...WELL, ...before }, { ...WELL, ...now })
     const count = countForwarded({ ...WELL, ...before }, { ...WELL, ...now })
     const parts = findings.map(({ code, message }) => `${code} ${message}`)

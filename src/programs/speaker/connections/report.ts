@@ -1,27 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the speaker says in its ConfigurationState about the search for connections. */
+/** Computes the connection forwarding status that the speaker reports in its ConfigurationState. */
 import type { Finding } from '../../../advice/finding.ts'
 import { NODE_CODES, type NodeCode } from '../../../advice/node-codes.ts'
 import type { ConnectionCounters } from '../../../connections/codec.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import { MOST_TRIES, type ResetRisk } from '../../../plan/search.ts'
 
-/** The state of the search at one moment. */
+/** A snapshot of the connection forwarding state on this node. */
 export type SearchReading = Readonly<{
-  /** --connections=find. */
+  /** Whether the speaker is configured to forward connections. */
   finds: boolean
-  /** Why the search stays off on this node. */
+  /** The reason why connection forwarding is disabled on this node, or null. */
   obstacle: string | null
-  /** Why the connections of some Service are not forwarded to some nodes. */
+  /** The reason why the connections of a Service are not forwarded to some nodes, or null. */
   limitation: string | null
   /** A Service for which forwarding can reset a connection whose conntrack entry was lost. */
   resetRisk?: Readonly<{ service: string; cause: ResetRisk }> | null
-  /** Why the program writes no rules. */
+  /** The error that prevents the forwarding agent from writing rules, or null. */
   fault: string | null
   counters: ConnectionCounters
 }>
 
-/** So often at most, a changed count is written to the API server. */
+/** Interval for polling the forwarding status, which limits how often a changed count is written to the API server. */
 const READ_MS = 10_000
 
 const RESET_CAUSES: Readonly<Record<ResetRisk, string>> = {
@@ -29,7 +29,10 @@ const RESET_CAUSES: Readonly<Record<ResetRisk, string>> = {
   tooManyNodes: `one of its nodes is drained, has only terminating Pods or announces it on Layer 2 as well; let at most ${MOST_TRIES} nodes announce it by BGP`,
 }
 
-/** The conditions after two readings. A program that starts again between them is no finding. */
+/**
+ * Returns the connection forwarding findings for two consecutive snapshots. An agent that merely restarts between them
+ * causes no finding.
+ */
 export function searchFindings(before: SearchReading, now: SearchReading): readonly Finding[] {
   const { finds, obstacle, limitation, fault, counters } = now
   if (obstacle !== null) return [finding('connectionsOff', `open connections are not kept: ${obstacle}`)]
@@ -38,7 +41,7 @@ export function searchFindings(before: SearchReading, now: SearchReading): reado
   const blocked =
     'packets that this node passes on cannot leave; let its firewall accept `ct state untracked` in OUTPUT'
   const isBlocked = counters.blocked > 0 && (counters.blocked > before.counters.blocked || counters.passed === 0)
-  // While speakers start, their addresses are not known yet, so a limitation must last for two readings.
+  // The addresses of starting speakers are not known yet, so a limitation is reported only if both snapshots have it.
   const cause = isBlocked ? blocked : before.limitation && limitation
   const findings = cause ? [finding('connectionsOff', cause)] : []
   if (!before.resetRisk || !now.resetRisk) return findings
@@ -46,7 +49,10 @@ export function searchFindings(before: SearchReading, now: SearchReading): reado
   return [...findings, finding('connectionsResetRisk', message)]
 }
 
-/** Returns `status.forwardedConnections` after two readings, or null if the node does not forward connections. */
+/**
+ * Returns `status.forwardedConnections` for two consecutive snapshots, or null if the node does not forward
+ * connections.
+ */
 export function countForwarded(
   before: SearchReading,
   { finds, obstacle, fault, counters }: SearchReading,
@@ -58,7 +64,9 @@ function finding(code: NodeCode, message: string): Finding {
   return { code, severity: NODE_CODES[code], message, fix: '' }
 }
 
-/** Tells the findings now, and again after each reading, until the result is cancelled. */
+/**
+ * Reports the connection forwarding findings immediately and after each poll, until the returned timer is cancelled.
+ */
 export function reportSearch(
   clock: Clock,
   read: () => SearchReading,

@@ -1,31 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the links of this node say about the search for connections: whether it can work, and with which nodes. */
+/**
+ * Checks from this node's network interfaces whether connection forwarding can work, and which nodes are directly
+ * reachable.
+ */
 import type { Family, Ip } from '../../../lib/ip.ts'
 import type { Link } from '../../../lib/net.ts'
 import { onLink } from '../../../lib/on-link.ts'
 import type { Node } from '../../../model/node.ts'
 
-/** Interfaces that betray a data plane in which conntrack does not know the connections of Services. */
+/** Interfaces that indicate a data plane in which conntrack does not track Service connections. */
 const OTHER_DATA_PLANES: ReadonlyMap<string, string> = new Map([
   ['kube-ipvs0', 'kube-proxy is in IPVS mode'],
   ['cilium_host', 'Cilium forwards with eBPF'],
   ['bpfin.cali', 'Calico forwards with eBPF'],
 ])
 
-/** A Node and its address on a link of this node. */
+/** A Node and its address on a network that is directly attached to this node. */
 export type LinkedNode = Readonly<{ name: string; address: Ip }>
 
-/** `obstacle`: why the search stays off on this node, as part of a sentence; then no nodes are listed. */
+/**
+ * Result of checking the local links for connection forwarding: the on-link nodes by IP family. If forwarding cannot
+ * work, `disabledReason` holds a message fragment and no nodes are listed.
+ */
 export type SearchSurroundings = Readonly<Record<Family, readonly LinkedNode[]> & { obstacle: string | null }>
 
 const off = (obstacle: string): SearchSurroundings => ({ ipv4: [], ipv6: [], obstacle })
 
-/** The links that can carry forwarded packets. A tunnel, such as WireGuard's, carries only packets for the addresses of its ends. */
+/**
+ * Returns the links that can carry forwarded packets. Tunnels such as WireGuard are excluded, because they carry only
+ * packets for the addresses of their endpoints.
+ */
 export function listForwardingLinks(links: readonly Link[]): readonly Link[] {
   return links.filter(({ mac, noArp, addresses }) => mac !== null && !noArp && addresses.length > 0)
 }
 
-/** The Nodes with an InternalIP on a link of `node`, itself included, in the order of their addresses. */
+/**
+ * Returns the Nodes with an InternalIP on a link of `node`, including `node` itself, sorted by address, or the reason
+ * why connection forwarding cannot work.
+ */
 export function surroundingsOf(
   node: string,
   nodes: ReadonlyMap<string, Node>,

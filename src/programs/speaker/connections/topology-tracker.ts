@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tracks the interfaces of this node and of the other nodes, as far as they decide by which address a packet is forwarded. */
+/**
+ * Tracks the interface addresses and rp_filter settings of all nodes, which determine the next hop of a forwarded
+ * packet.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { localLinks, type NamePattern } from '../../../l2/scan.ts'
 import type { Link } from '../../../lib/net.ts'
@@ -12,29 +15,38 @@ export type TopologyTrackerOptions = Readonly<{
   excludeInterfaces: readonly NamePattern[]
   /** Reads the settings of this node's kernel. */
   kernel: Readonly<{ isStrict(link: string): boolean; defaultLink(): string | null }>
-  /** Called when `published`, `defaultLink` or an answer of `isAsymmetric` has changed. */
+  /** Called when `published`, `defaultLink` or a result of `isAsymmetric` changes. */
   onChange(): void
 }>
 
 export class TopologyTracker {
-  /** By node. An entry stays while the speaker is away, because its node still holds connections. */
+  /**
+   * Forwarding metadata by node name. An entry is kept while the speaker is down, because its node still holds
+   * connections.
+   */
   readonly published = new Map<string, ForwardingMetadata>()
   /** The interface of the IPv4 default route. */
   defaultLink: string | null = null
   readonly #options: TopologyTrackerOptions
-  /** Whether rp_filter is strict, only for the interfaces that `isAsymmetric` was called with: Pods add many others. */
+  /**
+   * Whether rp_filter is strict, by interface. Holds only the interfaces passed to `isAsymmetric`, because Pods add
+   * many others.
+   */
   readonly #strictLinks = new Map<string, boolean>()
 
   constructor(options: TopologyTrackerOptions) {
     this.#options = options
   }
 
-  /** What this node publishes; undefined before the first `updateOwn`. */
+  /** The forwarding metadata that this node publishes; undefined before the first `updateLocal`. */
   get own(): ForwardingMetadata | undefined {
     return this.published.get(this.#options.node)
   }
 
-  /** Whether replies to routed clients of the interface leave by another one, and its rp_filter allows that. */
+  /**
+   * Returns whether replies to routed clients of `link` leave through another interface and the rp_filter of `link`
+   * allows that.
+   */
   isAsymmetric(link: string): boolean {
     if (this.defaultLink === null || this.defaultLink === link) return false
     const isStrict = this.#strictLinks.get(link) ?? this.#options.kernel.isStrict(link)
@@ -42,7 +54,10 @@ export class TopologyTracker {
     return !isStrict
   }
 
-  /** Reads the settings of this node again, and forgets deleted Nodes. `links`: those that have an address. */
+  /**
+   * Rereads this node's forwarding settings and drops the entries of deleted Nodes. `links` holds the links that have
+   * an address.
+   */
   updateOwn(nodes: ReadonlyMap<string, Node>, links: readonly Link[]): void {
     const { node, excludeInterfaces, kernel, onChange } = this.#options
     for (const name of this.published.keys()) if (name !== node && !nodes.has(name)) this.published.delete(name)
@@ -60,13 +75,13 @@ export class TopologyTracker {
     if (hasChanged || hasFilterChanged || this.defaultLink !== before) onChange()
   }
 
-  /** Takes what the other live speakers publish. */
+  /** Stores the forwarding metadata that the other live speakers publish. */
   updateOthers(members: readonly Readonly<{ name: string; forwarding: ForwardingMetadata | undefined }>[]): void {
     const changed = members.filter(({ name, forwarding }) => forwarding && this.#store(name, forwarding))
     if (changed.length > 0) this.#options.onChange()
   }
 
-  /** Returns whether the entry has changed. */
+  /** Stores a node's forwarding metadata and returns whether it changed. */
   #store(name: string, metadata: ForwardingMetadata): boolean {
     const before = this.published.get(name)
     this.published.set(name, metadata)

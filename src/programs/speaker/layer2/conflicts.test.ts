@@ -45,7 +45,7 @@ function rig() {
   return { conflicts, events, lines, at }
 }
 
-test('a station that stays is told by an event on each Service that has the address, and in the log', () => {
+test('AddressConflictReporter logs a persistent conflict and records an Event on each Service with the address', () => {
   const { conflicts, events, lines, at } = rig()
   conflicts.planned(announced('a/web', IP))
   conflicts.planned(announced('a/dns', IP, '192.0.2.2'))
@@ -62,7 +62,7 @@ test('a station that stays is told by an event on each Service that has the addr
   )
 })
 
-test('once a minute for each address, however many stations there are', () => {
+test('AddressConflictReporter reports an address at most once a minute, however many hosts claim it', () => {
   const { conflicts, events, at } = rig()
   conflicts.planned(announced('a/web', IP))
   const stations = Array.from({ length: 9 }, (_, i) => ({ mac: `02:00:00:00:01:0${i}` }))
@@ -72,7 +72,7 @@ test('once a minute for each address, however many stations there are', () => {
   assert.equal(events.length, 2)
 })
 
-test('a member, and an address that is not announced, are no conflict', () => {
+test('AddressConflictReporter ignores peer speakers and addresses that are not announced', () => {
   const { conflicts, events, lines, at } = rig()
   conflicts.planned(announced('a/web', IP))
   for (const ms of [0, 3000, 90_000]) at(ms, { mac: MEMBER })
@@ -81,7 +81,7 @@ test('a member, and an address that is not announced, are no conflict', () => {
   assert.deepEqual([...conflicts.counts()], [[IP, 0]])
 })
 
-test('an address is ours until the last of its Services is gone', () => {
+test('AddressConflictReporter tracks a shared address until its last Service is withdrawn', () => {
   const { conflicts, events, at } = rig()
   conflicts.planned(announced('a/web', IP))
   conflicts.planned(announced('a/web', IP))
@@ -97,7 +97,7 @@ test('an address is ours until the last of its Services is gone', () => {
   assert.deepEqual([...conflicts.counts()], [])
 })
 
-test('an address of a Service that is not written canonically is known by its canonical text', () => {
+test('AddressConflictReporter matches a Service address that is not in canonical form', () => {
   const { conflicts, events, at } = rig()
   conflicts.planned(announced('a/web', '2001:DB8:0::1'))
   at(0, { ip: '2001:db8::1' })
@@ -105,7 +105,7 @@ test('an address of a Service that is not written canonically is known by its ca
   assert.equal(events.length, 1)
 })
 
-test('active: with times that people read', () => {
+test('AddressConflictReporter.active returns conflicts with ISO 8601 timestamps', () => {
   const { conflicts, at } = rig()
   conflicts.planned(announced('a/web', IP))
   at(0)

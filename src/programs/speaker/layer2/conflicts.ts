@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reports that another station uses an address that this node announces: by a log line, and by the Event
- * `addressConflict` on the Services with that address, once a minute for each address. Also keeps what metrics and
- * documents read. The sentinel decides what is a conflict, and nothing is ever sent because of one.
+ * Reports when another host uses an address that this node announces. It logs a warning and records an
+ * `addressConflict` Event on the Services with that address, at most once a minute per address, and it keeps statistics
+ * for the metrics and the admin API. The conflict detector decides what is a conflict. No packet is ever sent in
+ * response to one.
  */
 import { buildConflictAnnotations, formatConflict } from '../../../advice/conflict-event.ts'
 import type { Conflict } from '../../../l2/responder.ts'
@@ -17,26 +18,29 @@ export type ConflictsOptions = Readonly<{
   node: string
   clock: Clock
   log: Log
-  /** Whether a MAC address is one of a speaker of our ring. */
+  /** Returns whether a MAC address belongs to a speaker in the memberlist. */
   isMember(mac: string): boolean
 }>
 
-/** A conflict, for people: times are ISO 8601. */
+/** An address conflict as shown by the admin API. Times are in ISO 8601 format. */
 export type ConflictDocument = Readonly<{
   ip: string
   mac: string
   interface: string
   since: string
   lastSeen: string
-  /** Number of frames that counted. */
+  /** Number of frames that were classified as conflicts. */
   frames: number
 }>
 
-/** What metrics and documents read about conflicts. */
+/** Address conflict statistics for the metrics and the admin API. */
 export interface ConflictReadings {
-  /** The conflicts of the last minute. */
+  /** Returns the address conflicts seen in the last minute. */
   active(): Iterable<ConflictDocument>
-  /** For each address that this node announces: the frames of other stations that have counted since then. */
+  /**
+   * Returns the number of conflicting frames from other hosts for each announced address, counted since this node
+   * started announcing it.
+   */
   counts(): Iterable<readonly [ip: string, frames: number]>
 }
 
@@ -44,12 +48,15 @@ export const NO_CONFLICTS: ConflictReadings = { active: () => [], counts: () => 
 
 const SAY_EVERY_MS = 60_000
 
+/** Logs address conflicts with other hosts and records Events for them, rate-limited per address. */
 export class Conflicts implements ConflictReadings {
   readonly #options: ConflictsOptions
   readonly #sentinel: Sentinel
-  /** Services that this node announces. */
+  /** Services that this node announces, by key. */
   readonly #planned = new Map<string, Planned>()
-  /** By address: how many of these Services have it, and when a conflict about it was last reported. */
+  /**
+   * For each address, the number of announced Services that use it and the time at which a conflict was last reported.
+   */
   readonly #addresses = new Map<string, { services: number; saidMs: number }>()
   #isExplained: (mac: string) => boolean = () => false
   #tellEvent: ((event: EventWrite) => void) | null = null
@@ -59,27 +66,30 @@ export class Conflicts implements ConflictReadings {
     this.#sentinel = new Sentinel({ isMember: (mac) => options.isMember(mac) })
   }
 
-  /** The listener gets the Events about Services. Conflicts are logged with or without it. */
+  /** Sets the listener that receives Events about Services. Conflicts are logged whether or not it is set. */
   onEvent(listener: (event: EventWrite) => void): void {
     this.#tellEvent = listener
   }
 
-  /** The frames of these stations are counted, and somebody else says who they are: Nodes, and routers with proxy ARP. */
+  /**
+   * Suppresses conflict reports for the MAC addresses that match the predicate; their frames are still counted. It is
+   * meant for Nodes and proxy ARP routers, which another component reports.
+   */
   leaveUnsaid(isExplained: (mac: string) => boolean): void {
     this.#isExplained = isExplained
   }
 
-  /** Takes a Service after it was planned. */
+  /** Updates the set of announced addresses from a Service's plan. */
   planned(planned: Planned): void {
     const before = this.#planned.get(planned.key)
     if (planned.l2?.announce)
-      this.#planned.set(planned.key, { ...planned, bgp: null }) // routes are not needed here
+      this.#planned.set(planned.key, { ...planned, bgp: null }) // BGP routes are not needed here.
     else this.#planned.delete(planned.key)
     for (const ip of addressesOf(planned)) this.#count(ip, 1)
     for (const ip of before ? addressesOf(before) : []) this.#count(ip, -1)
   }
 
-  /** Takes a frame in which another station claims one of our addresses. */
+  /** Records a frame in which another host claims an address that this node announces. */
   seen(conflict: Conflict): void {
     const nowMs = this.#options.clock.monotonicMs()
     if (this.#sentinel.seen(conflict, nowMs) !== 'report') return
@@ -137,7 +147,7 @@ export class Conflicts implements ConflictReadings {
   }
 }
 
-/** The announced addresses, in canonical text. */
+/** Returns the addresses that the plan announces on Layer 2, in canonical form. */
 function addressesOf({ l2 }: Planned): string[] {
   return l2?.announce ? l2.claims.map(({ ip }) => canonical(ip)) : []
 }

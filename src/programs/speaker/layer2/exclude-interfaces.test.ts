@@ -26,15 +26,15 @@ const left = async (text: string) => {
 }
 const without = (...gone: readonly string[]) => NAMES.filter((name) => !gone.includes(name))
 
-/** The list in MetalLB's manifests, in their form. */
+/** The list from MetalLB's manifests, formatted as it is there. */
 const SHIPPED = `announcedInterfacesToExclude:
 ${'docker.* cbr.* dummy.* virbr.* lxcbr.* veth.* lo$ cali.* tunl.* flannel.* kube-ipvs.* cni.* nodelocaldns.* lxc.*'
   .split(' ')
   .map((pattern) => `- ^${pattern}\n`)
   .join('')}`
 
-// This test must be the first: a module that was imported once is not loaded again.
-test('the list of our manifest is read without the YAML library, which costs every node its memory', async () => {
+// This test must run first, because a module that was already imported is not loaded again.
+test('readExcludedInterfaces parses the list in the shipped manifest without loading the YAML library', async () => {
   const manifest = readFileSync(join(import.meta.dirname, '../../../../deploy/manifests/metallb-native.yaml'), 'utf8')
   const [text = ''] = manifest.split('excludel2.yaml: |\n')[1]?.split('---') ?? []
   const imported: string[] = []
@@ -50,43 +50,47 @@ test('the list of our manifest is read without the YAML library, which costs eve
 })
 
 const FILES: [string, string, readonly string[]][] = [
-  ['what MetalLB ships', SHIPPED, without('docker0', 'lo', 'cali12')],
-  ['a list in brackets', 'announcedInterfacesToExclude: ["^docker.*", ^lo$]', without('docker0', 'lo')],
+  ['the list that MetalLB ships', SHIPPED, without('docker0', 'lo', 'cali12')],
+  ['a flow sequence', 'announcedInterfacesToExclude: ["^docker.*", ^lo$]', without('docker0', 'lo')],
   ['quotes', `announcedInterfacesToExclude:\n  - "^docker.*"\n  - '^lo$'\n`, without('docker0', 'lo')],
-  ['escapes in quotes', 'announcedInterfacesToExclude:\n- "^docker\\\\d$"\n', without('docker0')],
+  ['escapes in a quoted string', 'announcedInterfacesToExclude:\n- "^docker\\\\d$"\n', without('docker0')],
   ['comments', `# ours\nannouncedInterfacesToExclude:\n# bridges\n- ^docker # and others\n`, without('docker0')],
-  ['a hash that is no comment', `announcedInterfacesToExclude:\n- a#b\n`, without('a#b')],
-  ['a word that YAML does not take for text, in quotes', `announcedInterfacesToExclude:\n- "true"\n`, without('true')],
-  ['Windows line ends', 'announcedInterfacesToExclude:\r\n- ^lo$\r\n', without('lo')],
+  ['a hash sign that does not start a comment', `announcedInterfacesToExclude:\n- a#b\n`, without('a#b')],
+  ['a quoted YAML boolean', `announcedInterfacesToExclude:\n- "true"\n`, without('true')],
+  ['CRLF line endings', 'announcedInterfacesToExclude:\r\n- ^lo$\r\n', without('lo')],
   ['an empty list', 'announcedInterfacesToExclude: []\n', NAMES],
-  ['no list', 'announcedInterfacesToExclude:\n', NAMES],
-  ['another key', 'other: [a]\n', NAMES],
+  ['a null list', 'announcedInterfacesToExclude:\n', NAMES],
+  ['only an unrelated key', 'other: [a]\n', NAMES],
   ['nothing', '', NAMES],
 ]
 for (const [name, text, expected] of FILES) {
-  test(`excludel2.yaml with ${name}`, async () => {
+  test(`readExcludedInterfaces parses an excludel2.yaml that contains ${name}`, async () => {
     assert.deepEqual(await left(text), expected)
   })
 }
 
-test('without the file nothing is excluded', async () => {
+test('readExcludedInterfaces returns no patterns if the file does not exist', async () => {
   assert.deepEqual(await readExcludedInterfaces('/nonexistent/excludel2.yaml'), [])
 })
 
 const BAD: [string, string, RegExp][] = [
   [
-    'a bad expression',
+    'an invalid regular expression',
     'announcedInterfacesToExclude: ["("]',
     /the regular expression "\(" cannot be used: error parsing regexp: missing closing \): `\(`$/,
   ],
-  ['a number', 'announcedInterfacesToExclude:\n- 12\n', /has 12 in it; write a regular expression as text/],
+  ['a number as an entry', 'announcedInterfacesToExclude:\n- 12\n', /has 12 in it; write a regular expression as text/],
   ['true', 'announcedInterfacesToExclude:\n- true\n', /has true in it/],
-  ['no list', 'announcedInterfacesToExclude: ^lo$\n', /expected one document with announcedInterfacesToExclude/],
-  ['a list alone', '- ^lo$\n', /expected one document/],
-  ['bad YAML', 'announcedInterfacesToExclude: [', /not valid YAML/],
+  [
+    'a string instead of a list',
+    'announcedInterfacesToExclude: ^lo$\n',
+    /expected one document with announcedInterfacesToExclude/,
+  ],
+  ['a top-level list', '- ^lo$\n', /expected one document/],
+  ['invalid YAML', 'announcedInterfacesToExclude: [', /not valid YAML/],
 ]
 for (const [name, text, expected] of BAD) {
-  test(`excludel2.yaml with ${name} is a fault that names the file`, async () => {
+  test(`readExcludedInterfaces rejects an excludel2.yaml that contains ${name}, and names the file`, async () => {
     const path = file(text)
     await assert.rejects(readExcludedInterfaces(path), (fault: Error) => {
       assert.match(fault.message, expected)
@@ -95,7 +99,7 @@ for (const [name, text, expected] of BAD) {
   })
 }
 
-/** Pattern in Go's syntax, names that it matches, names that it does not. */
+/** Each case has a pattern in Go syntax, names that it matches, and names that it does not match. */
 const PATTERNS: [string, readonly string[], readonly string[]][] = [
   ['^docker.*', ['docker0', 'docker'], ['mydocker0', 'Docker0']],
   ['^lo$', ['lo'], ['lo1', 'slo', '']],
@@ -107,7 +111,7 @@ const PATTERNS: [string, readonly string[], readonly string[]][] = [
   ['(a|a|a|a|a|a|a|a)*b$', ['aaab'], ['a'.repeat(1000)]],
 ]
 for (const [source, found, passed] of PATTERNS) {
-  test(`the pattern ${source}`, async () => {
+  test(`readExcludedInterfaces matches interface names against the Go regular expression ${source}`, async () => {
     const [pattern] = await readExcludedInterfaces(file(`announcedInterfacesToExclude: ['${source}']`))
     const matched = [...found, ...passed].filter((name) => pattern && name.search(pattern) >= 0)
     assert.deepEqual(matched, found)

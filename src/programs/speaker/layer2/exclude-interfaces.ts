@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The interfaces that Layer 2 does not use: MetalLB's file /etc/metallb/excludel2.yaml, read once at the start. */
+/**
+ * Reads the interfaces that are excluded from Layer 2 announcements from MetalLB's /etc/metallb/excludel2.yaml, once at
+ * startup.
+ */
 import { readFileSync, statSync } from 'node:fs'
 import type { NamePattern } from '../../../l2/scan.ts'
 import { Fault, reasonOf } from '../../../lib/fault.ts'
@@ -12,7 +15,10 @@ const KEY = 'announcedInterfacesToExclude'
 const MOST_BYTES = 1024 * 1024
 const MOST_PATTERNS = 1000
 
-/** The patterns in the file; empty if there is no file. Throws Fault for an unusable one. */
+/**
+ * Returns the interface name patterns in the exclude file, or an empty list if the file does not exist. Throws
+ * OperationalError `badExcludeFile` if it is unreadable or invalid.
+ */
 export async function readExcludedInterfaces(path = EXCLUDE_FILE): Promise<readonly NamePattern[]> {
   const text = readText(path)
   if (text === null) return []
@@ -21,10 +27,16 @@ export async function readExcludedInterfaces(path = EXCLUDE_FILE): Promise<reado
   return Promise.all(patterns.map((source) => compile(source, path)))
 }
 
-/** Text, perhaps with anchors, means the same in Go and in JavaScript. */
+/**
+ * Matches regular expressions that mean the same in Go and JavaScript: a literal, optionally with anchors or a trailing
+ * `.*`.
+ */
 const SAME_IN_GO = /^\^?[\w-]*(?:\.\*|\$)?$/
 
-/** MetalLB's users write the syntax of Go. A library reads it, which takes memory, so it is loaded only if necessary. */
+/**
+ * Compiles a regular expression in Go (RE2) syntax, as MetalLB expects. The RE2 library costs memory, so it is loaded
+ * only for patterns that need it.
+ */
 async function compile(source: string, path: string): Promise<NamePattern> {
   if (SAME_IN_GO.test(source)) return new RegExp(source)
   const { RE2JS, RE2JSException } = await import('re2js')
@@ -47,13 +59,16 @@ function readText(path: string): string | null {
   }
 }
 
-/** An entry that YAML reads as plain text: none of its characters is an indicator at its position. */
+/**
+ * Matches a list entry that YAML parses as a plain scalar, because none of its characters is an indicator at its
+ * position.
+ */
 const PLAIN = /^ *- ([\w^$.(/][\w^$.*+?|()/-]*) *$/
 const QUOTED = /^ *- (?:'([^'\n]*)'|"([^"\\\n]*)") *$/
 
 /**
- * Reads the list in its usual form, one pattern per line, without the YAML library, which takes 13 MB on every node.
- * Null for any other form.
+ * Parses the usual form of the file, one pattern per line, without the YAML library, which would cost 13 MB on every
+ * node. Returns null for any other form.
  */
 function listedPlainly(text: string): string[] | null {
   const [head, ...lines] = text.split('\n').filter((line) => !/^\s*(?:#.*)?$/.test(line))
@@ -63,7 +78,7 @@ function listedPlainly(text: string): string[] | null {
     const [, single, double] = QUOTED.exec(line) ?? []
     return PLAIN.exec(line)?.[1] ?? single ?? double ?? []
   })
-  // For YAML a plain scalar such as 1.5 or true is not text: the library decides about those.
+  // Plain scalars such as 1.5 or true are not strings in YAML, so they are left to the library.
   const plain = patterns.length === lines.length && indents.size === 1 && lines.every((line) => !isOtherThanText(line))
   return plain ? patterns : null
 }

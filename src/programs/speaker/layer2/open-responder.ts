@@ -13,16 +13,22 @@ import { openNeighborReflex } from '../../../os/neighbor-reflex.ts'
 export type OpenResponderOptions = Readonly<{
   log: Log
   excludeInterfaces: readonly NamePattern[]
-  /** --gratuitous-arp-interval, in seconds */
+  /** Value of --gratuitous-arp-interval, in seconds. */
   repeatS: number
-  /** A process that did not run for this time checks what it owns before it answers again. */
+  /** After a process pause of this length, the speaker verifies address ownership before it replies again. */
   pauseMs: number
 }>
 
-/** `mute`: this process may not answer on Layer 2. It announces by BGP alone, and other speakers must know that. */
+/**
+ * The ARP/NDP responder and the links that it uses. `l2Disabled` means that this process is not permitted to reply on
+ * Layer 2. It then announces only over BGP, which peer speakers must know.
+ */
 export type OpenedResponder = Readonly<{ responder: Responder; links: Links; mute: boolean }>
 
-/** Opens ARP and neighbour discovery on this machine's links. Throws Fault `noAddon`. */
+/**
+ * Creates the ARP/NDP responder on this machine's network interfaces. Throws OperationalError `noAddon` if the native
+ * addon is unavailable.
+ */
 export function openResponder(options: OpenResponderOptions): OpenedResponder {
   const { log, excludeInterfaces, repeatS, pauseMs } = options
   const links = openLinks((fault) => log.warn(`${fault.message}; the interfaces known so far stay in use`))
@@ -50,7 +56,9 @@ function openReflex(pauseMs: number, log: Log): NeighborReflex {
   }
 }
 
-/** Answers nothing: for a speaker that may not answer, but still has routes to announce. */
+/**
+ * A fast path that never replies, for a speaker that is not permitted to use Layer 2 but still announces BGP routes.
+ */
 const MUTE: NeighborReflex = {
   listen() {},
   attach() {},

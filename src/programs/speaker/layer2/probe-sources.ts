@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Decides for every ARP and NDP probe of a speaker whether it may be sent, and from which address. */
+/** Decides whether the speaker may send an ARP or NDP probe, and selects its source address. */
 import { type ProbeSourceSelector, selectProbeSource } from '../../../l2/probe-source.ts'
 import { formatIp } from '../../../lib/ip.ts'
 import type { Speaker } from '../speaker.ts'
 
 export class ProbeSources {
-  /** --l2-probes */
+  /** Value of --l2-probes. */
   readonly isEnabled: boolean
   #speaker: Pick<Speaker, 'view' | 'services'> | null = null
 
@@ -13,7 +13,10 @@ export class ProbeSources {
     this.isEnabled = isEnabled
   }
 
-  /** Takes the addresses of the Node and the Services from this speaker, which is built after the first user of probes. */
+  /**
+   * Sets the speaker that supplies the Node and Service addresses. It is set late because the speaker is created after
+   * the first component that probes.
+   */
   follow(speaker: Pick<Speaker, 'view' | 'services'>): void {
     this.#speaker = speaker
   }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Compares the interfaces that L2Advertisements ask of this node with those on which its responder can answer. */
+/**
+ * Compares the interfaces that L2Advertisements require on this node with those on which the ARP/NDP responder can
+ * reply.
+ */
 import type { Responder } from '../../../l2/responder.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { NeighborProtocol } from '../../../lib/neighbors.ts'
@@ -9,10 +12,13 @@ import { listProtocols } from '../../../plan/interfaces.ts'
 
 type UnusableInterfacesOptions = Readonly<{ node: string; responder: Pick<Responder, 'findUnusable'>; log: Log }>
 
-/** By protocol, the interfaces that are named for a node. An empty set means that advertisements name none. */
+/** The interface names that advertisements list for a node, by protocol. An empty set means that they list none. */
 type RequiredInterfaces = ReadonlyMap<NeighborProtocol, ReadonlySet<string>>
 
-/** Returns what the advertisements that select `node` require, for the address families of their pools. */
+/**
+ * Returns the interfaces that the L2Advertisements selecting `node` require, by protocol (ARP or NDP) according to the
+ * address families of their pools.
+ */
 export function listRequiredInterfaces({ pools, l2ByPool }: Model, node: string): RequiredInterfaces {
   const required = new Map<NeighborProtocol, Set<string>>()
   for (const pool of pools) {
@@ -26,7 +32,10 @@ export function listRequiredInterfaces({ pools, l2ByPool }: Model, node: string)
   return required
 }
 
-/** Returns the required interfaces that exist and are unusable, after an entry for each protocol that no interface answers. */
+/**
+ * Returns an entry for each protocol that works on no interface, followed by the required interfaces that exist but are
+ * unusable.
+ */
 export function listUnusableInterfaces(
   required: RequiredInterfaces,
   responder: Pick<Responder, 'findUnusable'>,
@@ -36,7 +45,7 @@ export function listUnusableInterfaces(
   return [...nodeWide, ...named.filter(({ reason }) => reason !== 'missing')]
 }
 
-/** Follows the configuration, and logs each interface once when it becomes unusable. */
+/** Tracks the interfaces that the configuration requires, and logs each one once when it becomes unusable. */
 export class UnusableInterfaceTracker {
   readonly #options: UnusableInterfacesOptions
   #required: RequiredInterfaces = new Map()
@@ -50,7 +59,7 @@ export class UnusableInterfaceTracker {
     this.#required = listRequiredInterfaces(model, this.#options.node)
   }
 
-  /** Returns the current result of `listUnusableInterfaces`. */
+  /** Returns the required interfaces that are currently unusable, and logs those that have newly become so. */
   refresh(): readonly UnusableInterface[] {
     const { responder, log } = this.#options
     const unusable = listUnusableInterfaces(this.#required, responder)
@@ -59,7 +68,7 @@ export class UnusableInterfaceTracker {
       const key = `${one.protocol} ${one.name} ${one.reason}`
       const where = one.isNodeWide ? 'any interface' : one.name
       const message = `nothing answers ${one.protocol.toUpperCase()} on ${where} of this node: ${describeUnusable([one])}`
-      // Every interface lacks its link-local address for a second after it comes up, which is no reason for a warning.
+      // Every interface has no link-local address for a second after it comes up, which does not deserve a warning.
       const level = one.reason === 'noLinkLocal' ? 'info' : 'warn'
       if (!this.#logged.has(key) && !logged.has(key)) log[level](message, { interface: one.name })
       logged.add(key)

@@ -22,10 +22,10 @@ const from = (first: number, count: number) => Array.from({ length: count }, (_,
 type Setup = Readonly<{
   objects?: readonly KubeObject[]
   networks?: readonly Readonly<{ prefix: string }>[]
-  /** The MAC addresses that answer a probe for the address. */
+  /** Returns the MAC addresses that reply to a probe for the address. */
   answer?(ip: string): readonly string[]
   canProbe?: boolean
-  /** How long a paced probe takes. */
+  /** Duration of a rate-limited probe. */
   probeMs?: number
 }>
 
@@ -75,7 +75,7 @@ function rig(setup: Setup = {}) {
   return { give, configure, askedWithin, burst, seen }
 }
 
-test('the next 8 free addresses are asked for, a further one when one is given, and all again after 5 minutes', async () => {
+test('FreeAddressScanner probes the next 8 free addresses, one more after an allocation, and all again after 5 minutes', async () => {
   const { give, askedWithin } = rig()
   assert.deepEqual(await askedWithin(1000), from(2, 8))
   give('192.0.2.2')
@@ -84,7 +84,7 @@ test('the next 8 free addresses are asked for, a further one when one is given, 
   assert.deepEqual(await askedWithin(12_000), from(3, 8))
 })
 
-test('Advance reports an address that answers, does not count it among the 8, and forgets it when the host is gone', async () => {
+test('FreeAddressScanner reports an address that replies, probes one more in its place, and clears it when the host disappears', async () => {
   const there = new Set(['192.0.2.3'])
   const { askedWithin, seen } = rig({ answer: (ip) => (there.has(ip) ? [MAC] : []) })
   assert.deepEqual(new Set(await askedWithin(1000)), new Set(from(2, 9)))
@@ -94,20 +94,20 @@ test('Advance reports an address that answers, does not count it among the 8, an
   assert.deepEqual(seen.strangers, [])
 })
 
-test('Advance keeps reporting an address when one reply is lost', async () => {
+test('FreeAddressScanner keeps reporting an address when one reply is lost', async () => {
   let probes = 0
   const { askedWithin, seen } = rig({ answer: (ip) => (ip === '192.0.2.3' && ++probes !== 2 ? [MAC] : []) })
   await askedWithin(1000)
   assert.deepEqual([probes, seen.strangers.length], [3, 1])
 })
 
-test('Advance reports an address for which a node answers, with the name of the node', async () => {
+test('FreeAddressScanner includes the node name when a cluster node replies for a free address', async () => {
   const { askedWithin, seen } = rig({ answer: (ip) => (ip === '192.0.2.2' ? [NODE_MAC] : []) })
   await askedWithin(1000)
   assert.deepEqual(seen.strangers, [{ address: '192.0.2.2', mac: NODE_MAC, node: 'b' }])
 })
 
-test("Advance does not report a node's last answer for the address of a deleted Service", async () => {
+test("FreeAddressScanner ignores a node's late reply for the address of a deleted Service", async () => {
   let lateAnswers = 0
   const { give, askedWithin, seen } = rig({
     answer: (ip) => (ip === '192.0.2.2' && lateAnswers-- > 0 ? [NODE_MAC] : []),
@@ -125,8 +125,8 @@ const ALLOCATION_RACES = [
   { name: 'just after its probe', allocatedAtMs: 1300 },
 ]
 for (const { name, allocatedAtMs } of ALLOCATION_RACES) {
-  test(`Advance does not report an address that was allocated ${name} and then released`, async () => {
-    // The answers of a node for .3 are confirmed twice, which keeps the round of probes going for 3 s.
+  test(`FreeAddressScanner does not report an address that was allocated ${name} and then released`, async () => {
+    // The node's reply for .3 is confirmed twice, which keeps the probe round running for 3 s.
     const answers: Record<string, readonly string[]> = {}
     const { give, configure, askedWithin, seen } = rig({ probeMs: 1000, answer: (ip) => answers[ip] ?? [] })
     await askedWithin(400)
@@ -146,7 +146,7 @@ for (const { name, allocatedAtMs } of ALLOCATION_RACES) {
   })
 }
 
-test('Advance bounds the answers of a proxy, and still reports a host behind them', async () => {
+test('FreeAddressScanner limits the reported replies of an ARP proxy and still reports a real host', async () => {
   const printer = `192.0.2.${MAX_ANSWERS_PER_MAC + 4}`
   const { askedWithin, seen } = rig({ answer: (ip) => (ip === printer ? [MAC, PROXY_MAC] : [PROXY_MAC]) })
   await askedWithin(1000)
@@ -154,7 +154,7 @@ test('Advance bounds the answers of a proxy, and still reports a host behind the
   assert.equal(seen.strangers.find(({ address }) => address === printer)?.mac, MAC)
 })
 
-test('Advance bounds the answers of a host that uses a new MAC address for each', async () => {
+test('FreeAddressScanner limits the reported replies of a host that uses a new MAC address for each', async () => {
   const objects = [pool('lan', ['10.0.0.0/16']), l2('all')]
   const { askedWithin, seen } = rig({
     objects,
@@ -165,7 +165,7 @@ test('Advance bounds the answers of a host that uses a new MAC address for each'
   assert.equal(seen.strangers.length, MOST_STRANGERS)
 })
 
-test('Advance probes new pools in one burst, while paced probes are under way, and reports both together', async () => {
+test('FreeAddressScanner probes two new pools in one burst during a rate-limited scan and reports them together', async () => {
   const old = pool('old', ['192.0.2.10-192.0.2.19'])
   const answer = (ip: string) => (ip === '192.0.2.200' ? [MAC] : [])
   const { configure, askedWithin, burst, seen } = rig({ objects: [old, l2('all')], answer, probeMs: 60_000 })
@@ -179,7 +179,7 @@ test('Advance probes new pools in one burst, while paced probes are under way, a
   assert.deepEqual([seen.probedPools.length, seen.strangers], [3, [{ address: '192.0.2.200', mac: MAC }]])
 })
 
-test('Advance limits the bursts when a pool changes again and again', async () => {
+test('FreeAddressScanner limits probe bursts when a pool changes repeatedly', async () => {
   const { configure, askedWithin, burst } = rig()
   for (let at = 0; at < BURST_WINDOW_MS / 500 - 1; at++) {
     configure(pool('lan', [`192.0.2.2-192.0.2.${100 + at}`]), l2('all'))
@@ -190,22 +190,22 @@ test('Advance limits the bursts when a pool changes again and again', async () =
 
 const WITHOUT_PROBES = [
   {
-    name: 'for a pool of BGP alone',
+    name: 'for a BGP-only pool',
     setup: { objects: [pool('lan', ['192.0.2.0/24']), bgp('all')] },
     probedNetworks: [LAN.prefix],
   },
   { name: 'if it is not the first speaker of the network', setup: { networks: [] }, probedNetworks: [] },
-  { name: 'if probes are off or have no source address', setup: { canProbe: false }, probedNetworks: [] },
+  { name: 'if probes are disabled or have no source address', setup: { canProbe: false }, probedNetworks: [] },
 ]
 for (const { name, setup, probedNetworks } of WITHOUT_PROBES) {
-  test(`Advance sends no probe, and reports no pool as probed, ${name}`, async () => {
+  test(`FreeAddressScanner sends no probe and reports no pool as probed ${name}`, async () => {
     const { askedWithin, burst, seen } = rig(setup)
     assert.deepEqual([await askedWithin(600_000), burst, seen.probedPools], [[], [], []])
     assert.deepEqual(seen.probedNetworks, probedNetworks)
   })
 }
 
-test('the routes of the node are read twice a minute, however often links change', async () => {
+test("cacheNodeSettings reads the node's routes at most twice a minute", async () => {
   const clock = new SimClock()
   let reads = 0
   const settings = kept(() => ++reads, clock)

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reports the addresses that the controller should not allocate. Every speaker reports those on its node's interfaces. The
- * first speaker by name in a network also reports its gateways and name servers, and probes the next free addresses of the
- * Layer 2 pools: in one burst when a pool is new (burst-planner.ts), and from then on at the pace of all other probes.
+ * Duplicate address detection before allocation: reports the addresses that the controller must not allocate. Every
+ * speaker reports the addresses on its node's interfaces. The first speaker by name in each network also reports its
+ * gateways and name servers, and probes the next free addresses of the Layer 2 pools with ARP/NDP: in one burst when a
+ * pool is new (burst-planner.ts), and afterwards under the rate limit shared by all probes.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { addressesOf } from '../../../ipam/address-lists.ts'
@@ -32,38 +33,49 @@ export type AdvanceOptions = Readonly<{
   node: string
   model(): Model | null
   services: Pick<Catalog, 'get' | 'keys'>
-  /** The networks in which this speaker is the first (node/own-networks.ts). */
+  /**
+   * Returns the networks that this speaker reports on, in which it is the first by name
+   * (node-checks/local-networks.ts).
+   */
   networks(model: Model): readonly KnownNetwork[]
   listInterfaceAddresses(model: Model): readonly InterfaceAddress[]
-  /** Whether this speaker may send bursts of probes in the network. */
+  /** Returns whether this speaker may send probe bursts in the network. */
   mayBurst(network: Cidr, model: Model): boolean
   stations: Pick<Stations, 'linkTo' | 'canProbe' | 'probe' | 'probeAtOnce' | 'findNode'>
-  /** Gets all of it, also if nothing has changed. */
+  /** Called with the complete network report of the node, even if it has not changed. */
   tell(surrounding: Surrounding): void
   clock: Clock
 }>
 
-/** Of each family of each pool. */
+/** Number of next free addresses that are probed per pool and IP family. */
 export const ASKED_AHEAD = 8
-/** Changes are collected for this time, so that the first answer for a new address never waits for this work. */
+/**
+ * Debounce delay before a scan, so that the scan never delays the first ARP/NDP reply for a newly allocated address.
+ */
 const CALM_MS = 200
-/** The same for the configuration and the links. It is shorter, because the controller may be waiting for a burst. */
+/**
+ * Debounce delay for configuration and link changes. It is shorter than the scan delay because the controller may be
+ * waiting for a probe burst.
+ */
 const REVIEW_DELAY_MS = 100
-/** No event says that the node has another gateway or name server. */
+/** Interval for rereading the node's gateways and name servers, because no event reports their changes. */
 const TICK_MS = 60_000
-/** An older answer is asked for again, which is at the fifth tick. */
+/** Age after which an address is probed again, which happens at the fifth resync. */
 const FRESH_MS = 270_000
-/** How often an address is probed in a row before an ambiguous result is believed. */
+/** Maximum number of consecutive probes of an address before an ambiguous result is accepted. */
 const MAX_ATTEMPTS = 3
-/** A router with proxy ARP answers for everything, and must leave space in the report for the answers of real hosts. */
+/**
+ * Maximum number of reported addresses per MAC address. A proxy ARP router replies for every address and must not
+ * displace real hosts from the report.
+ */
 export const MAX_ANSWERS_PER_MAC = 192
 
-/** `macs`: those that answered; empty if none did. */
+/** Result of probing a free address. `macs` holds the MAC addresses that replied and is empty if there was no reply. */
 type Heard = Readonly<{ macs: readonly string[]; atMs: number }>
 
 /**
- * Keeps the result of `read` for half a tick. The links of Pods come and go all the time, and with a route for each node
- * the kernel's tables are long.
+ * Wraps `read` with a cache that expires after 30 s. Pod links change constantly, and kernel routing tables with a
+ * route per node are expensive to read.
  */
 export function kept<T>(read: () => T, clock: Pick<Clock, 'monotonicMs'>): () => T {
   let last: Readonly<{ value: T; atMs: number }> | undefined
@@ -74,21 +86,22 @@ export function kept<T>(read: () => T, clock: Pick<Clock, 'monotonicMs'>): () =>
   }
 }
 
+/** Probes the next free addresses of Layer 2 pools and reports those that other hosts already use. */
 export class Advance {
   readonly #options: AdvanceOptions
   readonly #slices = new Slices()
   #model: Model | null = null
   #networks: readonly KnownNetwork[] = []
   #prefixes: readonly Cidr[] = []
-  /** Those of `#prefixes` in which this speaker can send a burst. */
+  /** The subset of `#prefixes` in which this speaker can send a probe burst. */
   #burstNetworks: readonly Cidr[] = []
   #interfaceAddresses: readonly InterfaceAddress[] = []
   readonly #bursts = new BurstPlanner()
-  /** The addresses of all Services, in the pools that this speaker asks for; null: there are no such pools. */
+  /** The addresses allocated to Services in the pools that this speaker scans; null if it scans no pool. */
   #ledger: Ledger | null = null
-  /** Services whose addresses the ledger may lack. */
+  /** Keys of the Services whose entries in the allocation table may be stale. */
   readonly #dirty = new Set<string>()
-  /** By address: the next free ones, and free ones that have answered. */
+  /** Probe results by address, for the next free addresses and for free addresses that replied. */
   readonly #heard = new Map<string, Heard>()
   #soon: Timer | null = null
   #tick: Timer | null = null
@@ -101,23 +114,23 @@ export class Advance {
     this.#options = options
   }
 
-  /** Tells of the networks at once, and begins to ask. */
+  /** Reports the node's networks immediately and starts scanning. */
   start(): void {
     this.#isOpen = true
     this.#review()
   }
 
-  /** The links or the ring have changed. */
+  /** Schedules a resync of the scanned networks and pools. Must be called when the links or the memberlist change. */
   changed(): void {
     if (this.#isOpen) this.#reviewTimer ??= this.#options.clock.after(REVIEW_DELAY_MS, () => this.#review())
   }
 
-  /** The configuration may have changed. */
+  /** Schedules a resync if the configuration has changed. */
   configured(): void {
     if (this.#options.model() !== this.#model) this.changed()
   }
 
-  /** The Service may have other addresses now. */
+  /** Marks the addresses of a Service as possibly changed and schedules a scan. */
   planned(key: string): void {
     if (!this.#ledger) return
     this.#dirty.add(key)
@@ -136,7 +149,10 @@ export class Advance {
     this.#soon ??= this.#options.clock.after(CALM_MS, () => supervise('asking in advance', this.#run()))
   }
 
-  /** Each round asks for a few addresses together: the second look gets its turns, and proxy ARP shows. */
+  /**
+   * Runs the scan. Each round probes only a few addresses, which leaves rate limit slots for the L2 prober and still
+   * reveals proxy ARP.
+   */
   async #run(): Promise<void> {
     this.#soon = null
     this.#isRunning = true
@@ -151,7 +167,7 @@ export class Advance {
     if (this.#dirty.size > 0) this.#wake()
   }
 
-  /** Finds out which networks and pools are this speaker's. */
+  /** Determines the networks and pools that this speaker scans. */
   #review(): void {
     const { node, networks, listInterfaceAddresses, mayBurst, services, clock } = this.#options
     const model = this.#options.model()
@@ -160,7 +176,8 @@ export class Advance {
     this.#networks = model ? networks(model) : []
     this.#interfaceAddresses = model ? listInterfaceAddresses(model) : []
     this.#prefixes = this.#networks.flatMap(({ prefix }) => parseCidr(prefix) ?? [])
-    // The first address stands for the network: it is never the source of a probe, as the target must not be.
+    // The first address represents the network because it is never a probe's source address, which must differ from the
+    // target.
     this.#burstNetworks = this.#prefixes.filter(
       (one) => model && mayBurst(one, model) && this.#findProbeLink(formatIp({ family: one.family, bits: one.first })),
     )
@@ -183,7 +200,7 @@ export class Advance {
     this.#wake()
   }
 
-  /** Runs beside `#run`, whose paced probes can take many seconds. */
+  /** Probes new pools in bursts. Runs concurrently with `#run`, whose rate-limited probes can take many seconds. */
   async #probeNewPools(): Promise<void> {
     const { stations, clock } = this.#options
     this.#isBursting = true
@@ -194,7 +211,8 @@ export class Advance {
       const probes = burst.addresses.map(async (address) => {
         const link = this.#findProbeLink(address)
         const macs = link ? await stations.probeAtOnce(address, link) : []
-        // The paced probes repeat it at once, which finds out whose the MAC address is and whether the answer lasts.
+        // Record the result as expired, so that a rate-limited probe immediately confirms the reply and resolves its
+        // MAC address.
         if (macs.length > 0) this.#record(address, { macs, atMs: Number.NEGATIVE_INFINITY })
       })
       await Promise.all(probes)
@@ -210,7 +228,7 @@ export class Advance {
     return this.#listNextFree(name, MAX_BURST_PROBES).map((ips) => ips.filter(isProbed).map(formatIp))
   }
 
-  /** For each family, the first `count` free addresses of the pool that have not answered. */
+  /** Returns, for each IP family, the first `count` free addresses of the pool for which no host has replied. */
   #listNextFree(pool: string, count: number): readonly (readonly Ip[])[] {
     return (['ipv4', 'ipv6'] as const).map((family) => {
       const free = this.#ledger?.freeIn(pool, family).filter((ip) => !this.#hasAnswered(formatIp(ip)))
@@ -229,7 +247,7 @@ export class Advance {
     }
   }
 
-  /** Forgets answers that no longer matter. Returns the addresses to ask for, those without an answer first. */
+  /** Drops obsolete probe results and returns the addresses to probe, those without a result first. */
   #due(): readonly string[] {
     const ledger = this.#ledger
     const isOurs = (ip: Ip | undefined) => ip && ledger?.poolAt(ip) && this.#prefixes.some((one) => contains(one, ip))
@@ -245,8 +263,9 @@ export class Advance {
   }
 
   /**
-   * One answer is enough. Two results are confirmed first: no answer from an address that answered before, since a reply can
-   * get lost; and an answer from a node only, whose speaker or kube-proxy may not have noticed yet that a Service is gone.
+   * Probes one address and records the result. Two results need confirmation: no reply for an address that replied
+   * before, because a reply can be lost; and a reply only from cluster nodes, whose speaker or kube-proxy may not yet
+   * have noticed a Service's deletion.
    */
   async #ask(address: string): Promise<void> {
     const { stations, clock } = this.#options
@@ -264,7 +283,7 @@ export class Advance {
     this.#record(address, { macs, atMs: clock.monotonicMs() })
   }
 
-  /** The link on which the address can be probed; null if there is none, or if probes are off. */
+  /** Returns the link on which the address can be probed, or null if there is none or probes are disabled. */
   #findProbeLink(address: string): Link | null {
     const { stations } = this.#options
     const link = stations.linkTo(address)
@@ -276,8 +295,9 @@ export class Advance {
   }
 
   /**
-   * An answer that does not fit into the report counts as none, which ends the scan of the pool. Nothing is kept about the
-   * address of a Service: our own speakers answer for it, and the Service would not get it back after a change of its pool.
+   * Records a probe result. A reply that does not fit into the report is treated as no reply, which ends the scan of
+   * the pool. Results for allocated addresses are discarded: the speakers reply for them, and the Service could
+   * otherwise not get its address back after a change of its pool.
    */
   #record(address: string, { macs, atMs }: Heard): void {
     if (this.#ledger?.reserverOf(address, '')) return
@@ -295,7 +315,10 @@ export class Advance {
     return counts
   }
 
-  /** Of several MAC addresses, the one that answers for the fewest addresses is reported: the others may be proxies. */
+  /**
+   * Returns the responder for each free address that replied. If several MAC addresses replied, reports the one that
+   * replies for the fewest addresses, because the others may be ARP proxies.
+   */
   #listAnswers(): readonly Stranger[] {
     const counts = this.#countAnswersByMac()
     return [...this.#heard].flatMap(([address, { macs }]) => {

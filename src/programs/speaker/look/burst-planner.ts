@@ -1,28 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Selects the addresses that are probed at once when a Layer 2 pool is new, and limits how many those are. Pure. */
+/**
+ * Selects the addresses that are probed in a single burst when a Layer 2 pool is created, and rate-limits such bursts.
+ * Performs no I/O.
+ */
 import { identifyPool, MAX_PROBED_POOLS } from '../../../model/network.ts'
 import type { Pool } from '../../../model/pool.ts'
 
-/** All new pools and both families share one burst. */
+/** Maximum number of probes in one burst, shared by all new pools and both IP families. */
 export const MAX_BURST_PROBES = 32
-/** Bounds the probes when pools are edited in a loop, or a flapping link makes this speaker start over. */
+/**
+ * Maximum number of burst probes per BURST_WINDOW_MS. Applies when pools are edited in a loop or a flapping link
+ * restarts the scan.
+ */
 export const MAX_PROBES_PER_WINDOW = 8 * MAX_BURST_PROBES
 export const BURST_WINDOW_MS = 10_000
 
-/** `poolIds` are from `identifyPool`; `addresses` are in canonical text. */
+/** The addresses (in canonical text form) to probe in one burst, and the IDs of their pools from `identifyPool`. */
 export type ProbeBurst = Readonly<{ poolIds: readonly string[]; addresses: readonly string[] }>
 
-/** The free addresses of a pool that can be probed, in the order of allocation: one list for each family. */
+/** Returns the free addresses of a pool that can be probed, in allocation order, as one list per IP family. */
 export type CandidateLister = (pool: Pool) => readonly (readonly string[])[]
 
+/** Plans the rate-limited bursts of ARP/NDP probes that check new pools for addresses in use. */
 export class BurstPlanner {
   #pools: ReadonlyMap<string, Pool> = new Map()
-  /** The ids of the pools that have not been part of a burst. */
+  /** IDs of the pools that have not yet been part of a burst. */
   #newIds: readonly string[] = []
   #probedIds: readonly string[] = []
   #recentBursts: readonly Readonly<{ atMs: number; probes: number }>[] = []
 
-  /** The ids of the current pools whose burst has ended, latest first. */
+  /** IDs of the current pools whose probe burst has completed, most recent first. */
   get probedPools(): readonly string[] {
     return this.#probedIds
   }
@@ -36,8 +43,9 @@ export class BurstPlanner {
   }
 
   /**
-   * Returns the burst for the new pools; null if there are none, or if the rate limit allows no burst. Either way they are
-   * no longer new: the controller does not wait for a later burst, and the paced probes cover every pool.
+   * Returns the probe burst for the new pools, or null if there are none or the rate limit is exceeded. In either case
+   * the pools are no longer new: the controller does not wait for a later burst, and the rate-limited scan covers every
+   * pool.
    */
   plan(nowMs: number, listCandidates: CandidateLister): ProbeBurst | null {
     const poolIds = this.#newIds.slice(0, MAX_BURST_PROBES)

@@ -1,20 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The addresses that this speaker asks for, with their Services and the last verdict. */
+/** Tracks the addresses that this speaker probes with ARP/NDP, with their Services and latest probe results. */
 import type { Duty } from '../../../plan/asker.ts'
 import type { LookVerdict } from './verdict.ts'
 
-/** An address that moves, or gets other interfaces, becomes a new object. */
+/**
+ * A probed address with its Services and latest result. The object is replaced when the address's owner or interfaces
+ * change.
+ */
 export type AskedAddress = Duty & {
-  /** The uid of each Service that has the address, by its key. */
+  /** UID of each Service that has the address, by Service key. */
   readonly services: Map<string, string>
   verdict: LookVerdict
-  /** When an event last said what is wrong. */
+  /** Monotonic time of the last Event about a failed probe of this address. */
   saidMs: number
 }
 
+/** Holds the state of each address that this speaker probes. */
 export class AskedAddresses {
   readonly #addresses = new Map<string, AskedAddress>()
-  /** By the key of a Service. */
+  /** Probed addresses by Service key. */
   readonly #ips = new Map<string, readonly string[]>()
 
   get(ip: string): AskedAddress | undefined {
@@ -25,7 +29,7 @@ export class AskedAddresses {
     return this.#addresses.values()
   }
 
-  /** Replaces the duties for a Service. Returns the addresses that are new, have moved or are gone. */
+  /** Replaces the probe targets of a Service. Returns the addresses that were added, moved or removed. */
   set(key: string, uid: string, duties: readonly Duty[]): readonly string[] {
     const ips = duties.map(({ ip }) => ip)
     const changed: string[] = []

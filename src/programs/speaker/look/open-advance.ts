@@ -8,7 +8,10 @@ import { listInterfaceAddresses } from '../node/interface-addresses.ts'
 import { isAmongFirstNodes, networksToTell } from '../node/own-networks.ts'
 import { Advance, type AdvanceOptions, kept } from './advance.ts'
 
-/** Connects `Advance` with this machine and the parts of the speaker. It does nothing before its start. */
+/**
+ * Creates the `FreeAddressScanner` for this host and subscribes it to the speaker's changes. The scanner is idle until
+ * `start` is called.
+ */
 export function openAdvance(parts: Reported, tell: AdvanceOptions['tell']): Advance {
   const { speaker, membership, links, excludeInterfaces, stations } = parts
   const { services, view } = speaker

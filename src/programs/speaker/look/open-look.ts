@@ -24,7 +24,7 @@ type LookPlace = Readonly<{
   log: Log
 }>
 
-/** Builds the second look, which follows the plans of the speaker. It asks nothing before `start`. */
+/** Creates the L2 prober and subscribes it to the speaker's plans. It sends no probes until `start` is called. */
 export function openLook({ speaker, membership, questions, stations, links, clock, log }: LookPlace): SecondLook {
   const { node, configuration, duties } = speaker.view
   const addressesOf = (name: string) => configuration.model?.nodes.get(name)?.addresses.map(formatIp) ?? []
@@ -38,13 +38,14 @@ export function openLook({ speaker, membership, questions, stations, links, cloc
     if (!ring.absent().some((address) => addressesOf(name).includes(address))) return 'none'
     return ring.hearsOtherKey ? 'otherKey' : 'unreached'
   }
-  // An address in no network of this node is asked for where it is announced, or else beside the node's own address.
+  // An address outside this node's networks is probed on the interface that announces it, or else on the interface of
+  // the Node's address.
   const linkFor = ({ ip, interfaces }: Duty) => {
     const named = questions.links.find(({ name }) => interfaces !== 'all' && interfaces.includes(name))
     const beside = interfaces === 'all' ? addressesOf(node).flatMap((own) => stations.linkTo(own) ?? []) : []
     return stations.linkTo(ip) ?? named ?? beside[0] ?? null
   }
-  // kube-proxy in IPVS mode gives each node all addresses of Services.
+  // kube-proxy in IPVS mode assigns all Service addresses to every node.
   const answersItself = (ip: string, link: Link) =>
     !ip.includes(':') &&
     links.list().some(({ addresses }) => addresses.some(({ address }) => address === ip)) &&

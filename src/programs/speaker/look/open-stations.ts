@@ -13,12 +13,15 @@ type AskingPlace = Pick<QuestionsOptions, 'links' | 'excludeInterfaces' | 'probe
   Partial<Pick<QuestionsOptions, 'clock' | 'openPort'>> &
   Readonly<{ view: SpeakerView; membership: OpenMembership | null }>
 
-/** Builds what asks the links; without `clock` and `openPort`, those of this machine. No socket is opened yet. */
+/**
+ * Creates the ARP/NDP probe queue and the MAC resolver. `clock` and `openPort` default to the system's implementations.
+ * No socket is opened yet.
+ */
 export function openStations({ view, membership, ...place }: AskingPlace) {
   const { node } = view
   const around = { clock, openPort: openAnswerPort, ...place, node }
   const questions = new Questions({ ...around, ring: () => view.members() })
-  // Each answer needs this, and with a thousand members it takes milliseconds.
+  // Cached because every reply needs it and building it takes milliseconds with a thousand members.
   let macs: ReadonlyMap<string, readonly string[]> | null = null
   membership?.onChange(() => (macs = null))
   const told = () => {

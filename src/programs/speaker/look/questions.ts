@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Every question that this speaker puts to a link while it runs normally. All speakers take turns, so that a cluster asks
- * at most five times a second, apart from one burst for a new pool. Callers are served in the order of their arrival.
+ * FIFO queue for all ARP/NDP probes that a running speaker sends. The speakers share one rate limit through time slots,
+ * so that a cluster sends at most five probes per second, apart from one burst for a new pool.
  */
 import { Asker, type AskerOptions } from '../../../l2/asker.ts'
 import { isPlugged, localLinks, type NamePattern } from '../../../l2/scan.ts'
@@ -13,7 +13,7 @@ import { Pace } from '../status/pace.ts'
 
 export type QuestionsOptions = Readonly<{
   node: string
-  /** Nodes with a live speaker. They share the rate. */
+  /** Returns the nodes with a live speaker, which share the rate limit. */
   ring(): ReadonlySet<string>
   links: Links
   excludeInterfaces: readonly NamePattern[]
@@ -23,40 +23,44 @@ export type QuestionsOptions = Readonly<{
   log: Log
 }>
 
-/** For a whole cluster. */
+/** Cluster-wide rate limit for ARP/NDP probes. */
 export const QUESTIONS_PER_SECOND = 5
 /**
- * Time for the replies. Linux delays those of proxy ARP by a random time of up to 800 ms (`proxy_delay`). Further probes are
- * sent meanwhile.
+ * Time to wait for the replies to a probe. Linux delays proxy ARP replies by a random time of up to 800 ms
+ * (`proxy_delay`). Further probes are sent during the wait.
  */
 const REPLY_TIMEOUT_MS = 900
-/** The same in a burst, for which allocations wait. A host that has the address answers without that delay. */
+/**
+ * Time to wait for the replies to a burst probe. It is short because allocations wait for the burst, and a host that
+ * really has the address replies without the proxy ARP delay.
+ */
 const BURST_REPLY_TIMEOUT_MS = 200
 /**
- * To wake the process costs more than a question. So the answers to a routine question are read when the next turn begins,
- * if there are few speakers. With fewer than three, turns are left out: this keeps the cost near 0.1 % of a core.
- * Such a probe can miss a slow reply, which a later round then finds.
+ * Minimum time to wait for the replies to a routine probe in a small cluster. Waking the process costs more than a
+ * probe, so the replies are read at the start of the next slot. With fewer than three speakers, slots are skipped,
+ * which keeps CPU usage near 0.1 % of a core. A routine probe can miss a slow reply, which a later round detects.
  */
 const ROUTINE_MS = 550
 const FEW_SPEAKERS = 5
-/** A turn in which answers were read can be used for a question within this time. */
+/** Time within which a slot that was used to read replies can also be used to send a probe. */
 const SPARE_MS = 20
-/** Of one question: a hostile host can answer with any number of MAC addresses. */
+/** Maximum number of MAC addresses recorded per probe, because a malicious host can reply with any number of them. */
 const MOST_ANSWERS = 8
 
-/** A probe that was sent, and the MAC addresses that have answered so far. */
+/** A sent probe and the MAC addresses that have replied to it so far. */
 type PendingProbe = Readonly<{ ip: string; linkIndex: number; macs: Set<string> }>
 
+/** Sends ARP/NDP probes under the cluster-wide rate limit and collects their replies. */
 export class Questions {
   readonly #options: QuestionsOptions
   readonly #pace: Pace
-  /** By the index of the link. */
+  /** Probe senders by interface index. */
   readonly #askers = new Map<number, Asker>()
   #links: readonly Link[] | null = null
   readonly #pending = new Set<PendingProbe>()
-  /** Ends when the next probe may take its turn. */
+  /** Resolves when the next probe may wait for its slot. */
   #queue: Promise<unknown> = Promise.resolve()
-  /** When the turn began that has no question yet. */
+  /** Start time of the slot in which no probe has been sent yet. */
   #spareMs = Number.NEGATIVE_INFINITY
   #isClosed = false
 
@@ -67,7 +71,7 @@ export class Questions {
     links.onChange(() => this.#forgetLinks())
   }
 
-  /** The links on which this speaker can ask: Layer 2 may use them, and they have a carrier and an address. */
+  /** The links on which this speaker can probe: those that Layer 2 may use and that have a carrier and an address. */
   get links(): readonly Link[] {
     const { links, excludeInterfaces } = this.#options
     this.#links ??= [...localLinks(links.list(), excludeInterfaces).values()].filter(
@@ -76,20 +80,23 @@ export class Questions {
     return this.#links
   }
 
-  /** --l2-probes */
+  /** Whether ARP/NDP probes are enabled (--l2-probes). */
   get isEnabled(): boolean {
     return this.#options.probeSources.isEnabled
   }
 
-  /** Whether a probe for the address would be sent: probes are on, and the link has a permanent address for it. */
+  /**
+   * Returns whether a probe for the address can be sent: probes are enabled and the link has a permanent source address
+   * for it.
+   */
   canProbe(ip: string, link: Link): boolean {
     return this.#options.probeSources.select(link, ip) !== null
   }
 
   /**
-   * Asks once who has an address (canonical text) on a link, when its turn has come. Resolves with the MAC addresses that
-   * answer; this node's own answer is never among them. After `close` it does not resolve, so callers simply end.
-   * `isRoutine`: nobody waits for the answers. Unless `canProbe`, nothing is sent and the result is empty.
+   * Sends one ARP/NDP probe for an address (canonical text) on a link in the next free slot. Resolves to the MAC
+   * addresses that replied, excluding this node's. Never resolves after `close`, which stops the caller. `isRoutine`
+   * marks a periodic probe that is not urgent. If `canProbe` is false, nothing is sent and the result is empty.
    */
   ask(ip: string, link: Link, isRoutine = false): Promise<ReadonlySet<string>> {
     if (!this.#isClosed && !this.canProbe(ip, link)) return Promise.resolve(new Set())
@@ -101,11 +108,11 @@ export class Questions {
   }
 
   /**
-   * Like `ask`, but sends the probe without waiting for a turn, and waits only briefly for the replies. The caller must bound
-   * the number of such probes (burst-planner.ts).
+   * Sends one ARP/NDP probe without waiting for a rate limit slot, and resolves to the MAC addresses that reply within
+   * 200 ms. The caller must limit the number of such probes (burst-planner.ts).
    */
   async probeAtOnce(ip: string, link: Link): Promise<ReadonlySet<string>> {
-    this.#readReplies(link.index) // What has arrived so far is no reply to this probe.
+    this.#readReplies(link.index) // Earlier replies must not be attributed to this probe.
     const probe = this.#isClosed ? null : this.#transmit(ip, link)
     if (!probe) return new Set()
     await sleep(this.#options.clock, BURST_REPLY_TIMEOUT_MS)
@@ -117,13 +124,13 @@ export class Questions {
     this.#forgetLinks()
   }
 
-  /** Resolves with null if no probe could be sent. */
+  /** Sends a probe in the next free slot. Resolves to null if it could not be sent. */
   async #send(ip: string, link: Link): Promise<PendingProbe | null> {
     const isSpare = this.#options.clock.monotonicMs() - this.#spareMs <= SPARE_MS
     this.#spareMs = Number.NEGATIVE_INFINITY
     if (!isSpare) await this.#pace.turn()
     if (this.#isClosed) return await new Promise(() => {})
-    if (!isSpare) this.#readReplies(link.index) // What has arrived so far is no reply to this probe.
+    if (!isSpare) this.#readReplies(link.index) // Earlier replies must not be attributed to this probe.
     return this.#transmit(ip, link)
   }
 
@@ -149,7 +156,7 @@ export class Questions {
     return probe.macs
   }
 
-  /** Gives each reply that has arrived on the link to the probes that wait for it. */
+  /** Reads the replies that have arrived on the link and adds each to the matching pending probes. */
   #readReplies(linkIndex: number): void {
     for (const { ip, mac } of this.#askers.get(linkIndex)?.answers() ?? []) {
       for (const probe of this.#pending) {
@@ -160,7 +167,7 @@ export class Questions {
     }
   }
 
-  /** Null if the link has gone meanwhile. */
+  /** Returns the probe sender of a link, creating it if needed, or null if the link no longer exists. */
   #askerOn({ index }: Link): Asker | null {
     const link = this.links.find((one) => one.index === index)
     if (!link) return null
@@ -174,7 +181,8 @@ export class Questions {
   #forgetLinks(): void {
     const before = JSON.stringify(this.#links)
     this.#links = null
-    // The links of Pods come and go all the time, and a socket that is closed loses its answers.
+    // Keep the sockets unless a relevant link changed: Pod links change constantly, and closing a socket discards its
+    // replies.
     if (!this.#isClosed && (this.#askers.size === 0 || before === JSON.stringify(this.links))) return
     for (const [index, asker] of this.#askers) {
       this.#readReplies(index)

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MAX_FRESH_IN_A_ROW, Rota } from './rota.ts'
 
-test('Rota: the new addresses of one namespace delay neither those of another one nor the periodic checks', () => {
+test("ProbeOrder does not let one namespace's new addresses starve other namespaces or periodic probes", () => {
   const rota = new Rota()
   rota.add('198.51.100.1', 'healthy', 0)
   for (let at = 0; at < 100; at++) rota.addFresh(`192.0.2.${at}`, 'tenant')

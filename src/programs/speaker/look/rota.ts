@@ -1,32 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The order in which addresses are asked for: new and moved ones first, then wrong and healthy ones by turns. */
+/** Orders the addresses to probe: new and moved addresses first, then alternately failed and healthy ones. */
 import { FairQueue } from '../../../lib/fair-share.ts'
 
-/** Time between two questions for an address, unless the rate makes it longer. */
+/** Interval between two probes of an address, by its last result. The rate limit may lengthen it. */
 const AGAIN_MS = { wrong: 10_000, healthy: 30_000 } as const
-/** After this many new addresses in a row another one gets a turn, so that a tenant's churn cannot end the periodic checks. */
+/**
+ * Maximum number of consecutive probes of new addresses before a periodic probe runs, so that one tenant's churn cannot
+ * starve the periodic probes.
+ */
 export const MAX_FRESH_IN_A_ROW = 9
 
 type Lane = keyof typeof AGAIN_MS
 
+/** Decides which address the L2 prober probes next. */
 export class Rota {
-  /** By address: when it is due. All in a lane wait equally long, so its first is due first. */
+  /** Due time by address. All addresses of a lane have the same interval, so insertion order is due order. */
   readonly #lanes = { wrong: new Map<string, number>(), healthy: new Map<string, number>() }
-  /** New and moved addresses are due at once, and their namespaces are served round-robin. */
+  /** New and moved addresses, which are due immediately. Their namespaces are served round-robin. */
   readonly #fresh = new FairQueue<string>()
-  /** By address in `#fresh`. */
+  /** Namespace of each address in `#newTargets`. */
   readonly #namespaces = new Map<string, string>()
   #freshInARow = 0
   #wasWrong = false
 
-  /** Puts a new or moved address at the end of those of its namespace. */
+  /** Appends a new or moved address to the probe queue of its namespace. */
   addFresh(ip: string, namespace: string): void {
     this.delete(ip)
     this.#namespaces.set(ip, namespace)
     this.#fresh.add(namespace, ip)
   }
 
-  /** Puts an address at the end of a lane. */
+  /** Schedules the next periodic probe of an address in the given lane. */
   add(ip: string, lane: Lane, nowMs: number): void {
     this.delete(ip)
     this.#lanes[lane].set(ip, nowMs + AGAIN_MS[lane])
@@ -38,7 +42,10 @@ export class Rota {
     this.#namespaces.delete(ip)
   }
 
-  /** Removes and returns the next address that is due; null if there is none. Without `withHealthy`, those have to wait. */
+  /**
+   * Removes and returns the next address that is due for a probe, or null if there is none. Skips healthy addresses
+   * unless `includeHealthy` is set.
+   */
   take(nowMs: number, withHealthy: boolean): string | null {
     const mayRepeat = this.#fresh.isEmpty || this.#freshInARow >= MAX_FRESH_IN_A_ROW
     const repeated = mayRepeat ? this.#takeDue(nowMs, withHealthy) : null
@@ -59,7 +66,7 @@ export class Rota {
     return null
   }
 
-  /** When the next address is due; infinite if none waits. */
+  /** The time at which the next address is due for a probe; infinity if the queue is empty. */
   get dueMs(): number {
     return this.#fresh.isEmpty ? Math.min(this.#dueIn('wrong'), this.#dueIn('healthy')) : 0
   }

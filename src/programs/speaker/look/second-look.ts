@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Asks the links, now and then, for each address that is this node's duty, and tells what is wrong. Nothing that a speaker
- * announces depends on the answers, because anybody can forge them.
+ * Black-box probing of Layer 2 announcements. Periodically sends ARP/NDP probes for the addresses assigned to this node
+ * as prober, and reports failures. Announcements never depend on the replies, because any host can forge them.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { AddressFlaw, L2ProbeResult, LookReport } from '../../../advice/look-report.ts'
@@ -21,30 +21,35 @@ import { type LookVerdict, proxySentence, type RingSight, verdictOn } from './ve
 export type SecondLookOptions = Readonly<{
   node: string
   stations: Stations
-  /** --l2-probes */
+  /** Whether ARP/NDP probes are enabled (--l2-probes). */
   isEnabled: boolean
   ring: RingSight
-  /** What this node has to ask for a Service (`namespace/name`) now. */
+  /** Returns the addresses of a Service (`namespace/name`) that this node must currently probe. */
   dutiesOf(service: string): readonly Duty[]
-  /** Where to ask; null if this node has no such link. */
+  /** Returns the link on which to probe the target, or null if this node has no suitable link. */
   linkFor(duty: Duty): Link | null
-  /** Whether the kernel of this node answers for the address on that link, which this node cannot hear. */
+  /**
+   * Returns whether this node's kernel replies for the address on that link. A probe from this node cannot observe that
+   * reply.
+   */
   answersItself(ip: string, link: Link): boolean
   clock: Clock
   log: Log
 }>
 
-/** Gets what is wrong at once, and the progress every five minutes if it has changed. */
+/**
+ * Receives L2 probe reports and Events. Failures are delivered immediately, and changed progress every five minutes.
+ */
 export type LookListener = Readonly<{ report(report: LookReport): void; event(event: EventWrite): void }>
 
-/** Time between a plan and the first question: the fail-over goes first, and is over by then. */
+/** Delay between planning a Service and its first probe, so that a failover completes first. */
 const SETTLE_MS = 2000
-/** Services whose asker is elected before the event loop gets its turn. */
+/** Number of Services whose prober node is elected before yielding to the event loop. */
 const SLICE = 32
-/** Flaws that are found within this time share a write. */
+/** Debounce delay for probe reports, so that failures found together share one API write. */
 const GATHER_MS = 500
 const PROGRESS_MS = 300_000
-/** The API server forgets an event after an hour. */
+/** Interval for repeating the Event of a persistent failure, because the API server deletes Events after an hour. */
 const SAY_AGAIN_MS = 1_800_000
 
 const DISABLED_MESSAGE = 'Layer 2 addresses are not checked: probes are turned off with --l2-probes=false'
@@ -57,38 +62,45 @@ const EVENTS = {
   addressConflict: { type: 'Warning', reason: 'addressConflict' },
 } as const
 
+/** Verifies with ARP/NDP probes that only the elected node replies for each announced address. */
 export class SecondLook {
   readonly #options: SecondLookOptions
   readonly #duties = new AskedAddresses()
   readonly #rota = new Rota()
-  /** Services that were planned since their duties were looked up: the uid by the key. */
+  /** UIDs of the Services that were planned since their probe targets were last synced, by Service key. */
   readonly #planned = new Map<string, string>()
   readonly #timers = new Map<'sort' | 'ask' | 'report' | 'progress', Timer>()
   #listener: LookListener | null = null
   #told: Pick<LookReport, 'flaws' | 'proxies' | 'skipped'> = { flaws: new Map(), proxies: '' }
   #asking = 0
-  /** A healthy address is examined. One at a time, so that a new address gets the next turn. */
+  /**
+   * Whether a healthy address is being probed. Only one such probe runs at a time, so that a new address gets the next
+   * slot.
+   */
   #repeats = false
   #runs = false
 
   constructor(options: SecondLookOptions) {
     this.#options = options
-    // Probes for free addresses reveal a proxy as well, even if this node has no announced address to check.
+    // Probes for free addresses can also reveal an ARP proxy, even if this node has no announced address to probe.
     options.stations.onProxyFound(() => this.#tellSoon())
   }
 
-  /** What is wrong is logged with or without a listener. */
+  /** Sets the listener for probe reports and Events. Failures are logged even without a listener. */
   listen(listener: LookListener): void {
     this.#listener = listener
   }
 
-  /** Takes a Service after it was planned. Costs nothing yet: clients may be waiting for the next plan. */
+  /**
+   * Queues a planned Service for a probe target sync. The work is deferred because clients may be waiting for the next
+   * plan.
+   */
   planned({ key, uid }: Pick<Planned, 'key' | 'uid'>): void {
     this.#planned.set(key, uid)
     this.#later('sort', SETTLE_MS, () => this.#sort())
   }
 
-  /** Call this when the speaker answers for its addresses. */
+  /** Starts probing. Must be called once the speaker announces its addresses. */
   start(): void {
     this.#runs = true
     this.#later('sort', SETTLE_MS, () => this.#sort())
@@ -101,7 +113,7 @@ export class SecondLook {
     this.#timers.clear()
   }
 
-  /** The results so far. Costs a step for each address that this node asks for. */
+  /** Returns the current L2 probe results. Takes time linear in the number of probed addresses. */
   report(): LookReport {
     const progress = { seen: 0, wrong: 0, unchecked: 0, inside: 0 }
     const flaws = new Map<string, AddressFlaw>()
@@ -118,7 +130,7 @@ export class SecondLook {
     return { progress, flaws, checked, proxies: proxySentence(this.#options.stations.proxies()), ...skipped }
   }
 
-  /** Sets a timer, unless it is set. */
+  /** Starts the named timer unless it is already pending. */
   #later(name: 'sort' | 'ask' | 'report' | 'progress', delayMs: number, work: () => void): void {
     if (!this.#runs || this.#timers.has(name)) return
     const timer = this.#options.clock.after(delayMs, () => {
@@ -146,7 +158,10 @@ export class SecondLook {
     }
   }
 
-  /** Several addresses are examined together, so that a router with proxy ARP is known before the first verdict. */
+  /**
+   * Starts the probes that are due. Several addresses are probed concurrently, so that a proxy ARP router is detected
+   * before the first result.
+   */
   #askNext(): void {
     const nowMs = this.#options.clock.monotonicMs()
     this.#timers.get('ask')?.cancel()
@@ -155,7 +170,8 @@ export class SecondLook {
       const ip = this.#rota.take(nowMs, !this.#repeats)
       if (ip === null) {
         const { dueMs } = this.#rota
-        // An examination that ends looks again, and each timer costs as much as a question.
+        // A finishing probe calls this method again, so set a timer only when none is running: a timer costs as much as
+        // a probe.
         if (this.#asking === 0 && Number.isFinite(dueMs))
           this.#later('ask', Math.ceil(dueMs - nowMs), () => this.#askNext())
         return
@@ -187,7 +203,8 @@ export class SecondLook {
     const own = { node, link: link.name, owner, isOwnKernel: owner !== node && answersItself(ip, link) }
     const judge = (heard: Answerers) => verdictOn({ ...heard, ...own }, ring)
     const family = ip.includes(':') ? 'ipv6' : 'ipv4'
-    // Where silence did not count last time, one question for the node tells whether it does now.
+    // If the last result was unverified, one probe of the owner's Node address shows whether a missing reply is
+    // meaningful now.
     const isDeaf = address.verdict === 'inside' && owner !== node && !(await stations.hears(owner, link, family))
     const isNews = (one: LookVerdict) => isFlaw(one) && !isDeepStrictEqual(one, address.verdict)
     const looksWrong = (one: LookVerdict) => isNews(one) && !(isDeaf && isDark(one))
@@ -195,7 +212,8 @@ export class SecondLook {
     const verdict = judge(
       await stations.confirmed(ip, link, { isUntold, isRoutine, looksWrong: (heard) => looksWrong(judge(heard)) }),
     )
-    // MetalLB's speakers tell no MAC addresses. If their Node is not heard on this link, its answer looks like a stranger's.
+    // Upstream MetalLB speakers publish no MAC addresses. If their Node does not reply on this link, their reply looks
+    // like that of an external host.
     const mayBeOwner = isFlaw(verdict) && verdict.code === 'addressConflict' && isUntold
     return (isDark(verdict) || mayBeOwner) && (isDeaf || !(await stations.hears(owner, link, family)))
       ? 'inside'

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who answers for an address: one of our Nodes, a stranger, or a machine that answers for many and so counts for nothing. */
+/**
+ * Resolves the MAC addresses that reply to an ARP/NDP probe to a cluster Node, an external host, or an ARP proxy, whose
+ * replies are ignored.
+ */
 import { type Clock, sleep } from '../../../lib/clock.ts'
 import { formatIp, type Ip, parseIp } from '../../../lib/ip.ts'
 import { type Link, networksOf } from '../../../lib/net.ts'
@@ -12,55 +15,74 @@ export type StationsOptions = Readonly<{
   node: string
   questions: Pick<Questions, 'ask' | 'probeAtOnce' | 'canProbe' | 'links'>
   nodes(): ReadonlyMap<string, Pick<Node, 'name' | 'addresses'>>
-  /** By node, the MAC addresses that the live speakers of our ring tell. MetalLB's speakers tell none. */
+  /**
+   * Returns the MAC addresses that the live speakers publish in their memberlist metadata, by node. Upstream MetalLB
+   * speakers publish none.
+   */
   told(): ReadonlyMap<string, readonly string[]>
-  /** The default gateway that has this MAC address; null if there is none. */
+  /** Returns the default gateway that has this MAC address, or null if there is none. */
   findGateway?(mac: string): string | null
   clock: Clock
 }>
 
-/** Who has answered one question: names of other Nodes, and MAC addresses of other machines. Both are sorted. */
+/**
+ * The hosts that replied to one ARP/NDP probe: the names of other Nodes and the MAC addresses of external hosts, both
+ * sorted.
+ */
 export type Answerers = Readonly<{ nodes: readonly string[]; strangers: readonly string[] }>
 
 type Circumstances = Readonly<{
-  /** The owner's speaker tells no MAC addresses, so the only answer may be its own, and is no sign of proxy ARP. */
+  /**
+   * Whether the owner's speaker publishes no MAC addresses. A single reply may then be the owner's and is not evidence
+   * of proxy ARP.
+   */
   isUntold?: boolean
-  /** The address was healthy last time. */
+  /** Whether the previous probe of the address succeeded. */
   isRoutine?: boolean
 }>
 
 type Doubts = Circumstances & Readonly<{ looksWrong(heard: Answerers): boolean }>
 
-/** A machine that answers for many addresses. `link`: name of our interface. */
+/** A host that replies to ARP/NDP for many addresses. `link` is the name of the local interface. */
 export type ArpProxy = Readonly<{ mac: string; link: string }>
 
-/** A MAC address that no speaker has told. `nodes`: those for whose addresses it answers; `ips`: other addresses. */
+/**
+ * A MAC address that no speaker has published. `nodes` holds the Nodes for whose addresses it replies, and `ips` the
+ * other addresses.
+ */
 type Station = {
   nodes: Set<string>
   ips: Map<string, number>
   link: string
   soughtMs: number
-  /** It has answered for a Node that it cannot be. */
+  /** Whether the host replied for a Node to which its MAC address cannot belong. */
   isImpersonating: boolean
 }
 
-/** A stranger that answers for this many addresses is a router with proxy ARP, or an attacker. */
+/** Number of addresses for which an external host must reply to be treated as a proxy ARP router or an attacker. */
 export const MANY_ADDRESSES = 4
-/** What looks wrong is probed this often in all. With this pause, probes are over a second apart: a fail-over ends sooner. */
+/**
+ * Total number of probes that confirm a failure. With the retry delay they are over a second apart, which is longer
+ * than a failover.
+ */
 const TIMES = 3
 const PAUSE_MS = 200
-/** After this time, the Nodes are asked again whose a MAC address is. */
+/** Time after which the Nodes are probed again to resolve a MAC address. */
 const KNOWN_MS = 300_000
-/** An answer counts towards MANY_ADDRESSES for this time. */
+/** Time for which a reply counts towards PROXY_ARP_THRESHOLD. */
 const COUNTS_MS = 900_000
 const MOST_STATIONS = 1024
-/** Enough to use every turn while replies are awaited, and few enough that other probes get their turns. */
+/**
+ * Maximum number of concurrent probes of Node addresses. It fills every slot while replies are pending without starving
+ * other probes.
+ */
 const MAX_CONCURRENT_NODE_PROBES = 4
 
+/** Probes addresses with ARP/NDP and identifies the hosts that reply. */
 export class Stations {
   readonly #options: StationsOptions
   readonly #stations = new Map<string, Station>()
-  /** By the index of the link: the search among the Nodes that is under way. */
+  /** The running probe of all Node addresses, by interface index. */
   readonly #searches = new Map<number, Promise<void>>()
   #onProxyFound: () => void = () => {}
   #proxyCount = 0
@@ -69,24 +91,25 @@ export class Stations {
     this.#options = options
   }
 
-  /** Sets the listener that is called when `proxies` has grown. */
+  /** Sets the listener that is called when a new ARP proxy is detected. */
   onProxyFound(listener: () => void): void {
     this.#onProxyFound = listener
   }
 
-  /** The link of this node whose network contains the address (canonical text); null if there is none. */
+  /** Returns the local link whose network contains the address (canonical text), or null if there is none. */
   linkTo(ip: string): Link | null {
     const parsed = parseIp(ip)
     return (parsed && onLink(parsed, this.#options.questions.links)?.link) ?? null
   }
 
-  /** Whether a probe for the address would be sent on the link. If not, the lack of replies means nothing. */
+  /** Returns whether a probe for the address can be sent on the link. If not, the absence of replies is meaningless. */
   canProbe(ip: string, link: Link): boolean {
     return this.#options.questions.canProbe(ip, link)
   }
 
   /**
-   * Asks once for the address. If an unknown MAC address answers, asks for the addresses of the Nodes, too.
+   * Probes an address once and returns the Nodes and external hosts that replied. If an unknown MAC address replies,
+   * also probes the Node addresses to resolve it.
    */
   async whoHas(ip: string, link: Link, circumstances: Circumstances = {}): Promise<Answerers> {
     const macs = await this.probe(ip, link, circumstances)
@@ -94,7 +117,10 @@ export class Stations {
     return { nodes: [...nodes].toSorted(), strangers: macs.filter((mac) => !this.isNoStranger(mac)) }
   }
 
-  /** Like `whoHas`, but returns every MAC address that answered, sorted: also those of Nodes and of proxies. */
+  /**
+   * Probes an address once and returns all MAC addresses that replied, sorted, including those of Nodes and ARP
+   * proxies.
+   */
   async probe(
     ip: string,
     link: Link,
@@ -116,7 +142,10 @@ export class Stations {
     return macs
   }
 
-  /** Asks for the address, and twice more while `looksWrong` says so. Resolves with the last answers. */
+  /**
+   * Probes an address, and retries up to twice while `needsConfirmation` returns true. Resolves to the responders of
+   * the last probe.
+   */
   async confirmed(ip: string, link: Link, { looksWrong, ...known }: Doubts): Promise<Answerers> {
     let heard = await this.whoHas(ip, link, known)
     for (let asked = 1; asked < TIMES && looksWrong(heard); asked++) {
@@ -126,17 +155,20 @@ export class Stations {
     return heard
   }
 
-  /** Sends one probe of a burst (`Questions.probeAtOnce`), and returns the MAC addresses that answered, sorted. */
+  /** Sends one burst probe, bypassing the rate limit, and returns the MAC addresses that replied, sorted. */
   async probeAtOnce(ip: string, link: Link): Promise<readonly string[]> {
     return [...(await this.#options.questions.probeAtOnce(ip, link))].toSorted()
   }
 
-  /** The name of the Node that is known to have this MAC address; null if there is none. */
+  /** Returns the name of the Node that is known to have this MAC address, or null if there is none. */
   findNode(mac: string): string | null {
     return this.#nodeOf(mac)
   }
 
-  /** Whether a Node answers for its own address on this link; for one of this family, if it has one. */
+  /**
+   * Probes a Node's address on this link and returns whether the Node replies. Prefers an address of the given IP
+   * family.
+   */
   async hears(node: string, link: Link, family: Ip['family']): Promise<boolean> {
     const addresses = this.#options.nodes().get(node)?.addresses ?? []
     const address = addresses.find((one) => one.family === family) ?? addresses[0]
@@ -144,13 +176,13 @@ export class Stations {
     return macs.some((mac) => this.#nodeOf(mac) === node)
   }
 
-  /** Whether a MAC address is known as that of a Node, or of a machine whose answers count for nothing. */
+  /** Returns whether a MAC address is known to belong to a Node or to an ARP proxy. */
   isNoStranger(mac: string): boolean {
     const station = this.#stations.get(mac)
     return this.#nodeOf(mac) !== null || (station !== undefined && this.#isProxy(station))
   }
 
-  /** The machines that have lately answered for many addresses. */
+  /** Returns the ARP proxies: hosts that recently replied for many addresses. */
   proxies(): readonly ArpProxy[] {
     const found = [...this.#stations].filter(([mac, one]) => this.#isProxy(one) && this.#nodeOf(mac) === null)
     return found.map(([mac, { link }]) => ({ mac, link })).toSorted((a, b) => (a.mac < b.mac ? -1 : 1))
@@ -162,14 +194,20 @@ export class Stations {
     if (this.#proxyCount > before) this.#onProxyFound()
   }
 
-  /** A speaker may probe fewer than MANY_ADDRESSES addresses, so a reply in the name of a Node counts as proof, too. */
+  /**
+   * Returns whether a host is an ARP proxy. A speaker may probe fewer than PROXY_ARP_THRESHOLD addresses, so
+   * impersonating a Node is also sufficient evidence.
+   */
   #isProxy({ nodes, ips, isImpersonating }: Station): boolean {
     const nowMs = this.#options.clock.monotonicMs()
     const { length } = [...ips.values()].filter((atMs) => nowMs - atMs < COUNTS_MS)
     return length + nodes.size >= MANY_ADDRESSES || (isImpersonating && length > 0)
   }
 
-  /** A machine that answers for two Nodes, or for a Node that it cannot be, is none of them. */
+  /**
+   * Returns the Node that has this MAC address, or null. A host that replies for two Nodes or impersonates one is not a
+   * Node.
+   */
   #nodeOf(mac: string): string | null {
     const station = this.#stations.get(mac)
     const [first = null, second] = station?.nodes ?? []
@@ -202,9 +240,9 @@ export class Stations {
   }
 
   /**
-   * Probes the Nodes whose speakers publish no MAC addresses. One other Node, whose MAC addresses are known, is probed as
-   * a control: a proxy answers for it as well. A router may answer for a Node of another network, so such Nodes are left
-   * out, unless this node is in no network either.
+   * Probes the Nodes whose speakers publish no MAC addresses. One Node with known MAC addresses is probed as a control,
+   * because an ARP proxy replies for it too. Nodes on other networks are skipped because a router may reply for them,
+   * unless this node has no on-link network either.
    */
   async #askNodes(link: Link): Promise<void> {
     const { node, nodes, told, questions } = this.#options
@@ -225,14 +263,14 @@ export class Stations {
       const batch = targets.splice(0, MAX_CONCURRENT_NODE_PROBES)
       await Promise.all(batch.map(({ name, address }) => this.#askFor(name, address, link)))
     }
-    // Otherwise the first answer of each Node that was found would start the search again.
+    // Mark the discovered Nodes as resolved, or the first reply of each would restart the sweep.
     const nowMs = this.#options.clock.monotonicMs()
     for (const one of this.#stations.values()) if (one.link === link.name && one.nodes.size > 0) one.soughtMs = nowMs
   }
 
   async #askFor(node: string, address: Ip, link: Link): Promise<readonly string[]> {
     const macs = [...(await this.#options.questions.ask(formatIp(address), link))]
-    // The address of a Node may have gone to another machine, and the Node may have gone.
+    // The Node's address may have moved to another host, or the Node may have been deleted.
     const all = this.#options.nodes()
     for (const [mac, { nodes }] of this.#stations) {
       if (macs.length > 0 && !macs.includes(mac)) nodes.delete(node)
@@ -246,7 +284,10 @@ export class Stations {
     return macs
   }
 
-  /** Where the Node's speaker has published no MAC addresses, only a gateway with another address can be ruled out. */
+  /**
+   * Returns whether the MAC address can belong to the Node. If the Node's speaker publishes no MAC addresses, only a
+   * gateway with a different IP address can be ruled out.
+   */
   #mayBelongTo(node: string, mac: string): boolean {
     const { told, nodes, findGateway } = this.#options
     const published = told().get(node) ?? []

@@ -1,34 +1,46 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the answers for an address mean. Pure. */
+/** Classifies the replies to an ARP/NDP probe of an announced address. Performs no I/O. */
 
 import type { AddressFlaw } from '../../../advice/look-report.ts'
 import { list } from '../../../model/wording.ts'
 import type { Answerers, ArpProxy } from './stations.ts'
 
 /**
- * What the asker knows of another node's speaker. `ours`, `metallb`: it is in our ring. `changing`: it starts or
- * leaves. `unreached`: Kubernetes has one there, and the ring has not. `otherKey`: the same, and messages arrive that
- * cannot be read. `none`: there is none, or no ring that would know.
+ * State of another node's speaker as seen by the probing node.
+ * - `ours`, `metallb`: a metallb-ts or upstream MetalLB speaker that is in the memberlist.
+ * - `changing`: starting or leaving.
+ * - `unreached`: its Pod exists in Kubernetes, but it is not in the memberlist.
+ * - `otherKey`: not in the memberlist, and gossip messages arrive that cannot be decrypted.
+ * - `none`: there is no speaker, or the memberlist is disabled.
  */
 export type SpeakerStanding = 'ours' | 'metallb' | 'changing' | 'unreached' | 'otherKey' | 'none'
 
-/** One question and its answers. `node` has asked, on the interface `link`. `isOwnKernel`: its kernel answers, too. */
+/**
+ * The replies to one probe that `node` sent on the interface `link`. `hasLocalKernelReply` is true if that node's
+ * kernel also replies.
+ */
 export type LookAnswers = Answerers & Readonly<{ node: string; link: string; owner: string; isOwnKernel: boolean }>
 
-/** The ring, as the asker sees it. */
+/** The memberlist port and the state of the other speakers, as seen by the probing node. */
 export type RingSight = Readonly<{ port: number; standingOf(node: string): SpeakerStanding }>
 
 /**
- * `seen`: only the owner answers. `inside`: nothing is wrong, as far as can be seen from here. `skipped`: no probe could be
- * sent.
+ * Outcome of the L2 probe of an address. `seen`: only the owner replied. `inside`: no failure was observed, but this
+ * node cannot verify the owner's reply. `skipped`: no probe could be sent.
  */
 export type LookVerdict = 'seen' | 'inside' | 'unchecked' | 'skipped' | AddressFlaw
 
-/** Never advises removing the address from its other user, which may be the virtual IP of the API server. */
+/**
+ * Remediation for an address conflict. It never suggests removing the address from the other host, where it may be the
+ * API server's virtual IP.
+ */
 const RENUMBER = 'take the address out of the pool, and give the Service another one'
 const BY_KERNEL = `set strictARP: true if kube-proxy runs in IPVS mode; otherwise the node uses the address itself, so ${RENUMBER}`
 
-/** Judges the answers. `addressDark` only counts if the asker hears the owner's node at all. */
+/**
+ * Classifies the replies to a probe as success, unverified or a specific failure. `addressUnresponsive` is valid only
+ * if the probing node can reach the owner's node at all, which the caller must check.
+ */
 export function verdictOn(answers: LookAnswers, ring: RingSight): LookVerdict {
   const { node, link, owner, nodes, strangers } = answers
   const others = nodes.filter((name) => name !== owner && name !== node)
@@ -76,7 +88,7 @@ function whyOther(other: string, ring: RingSight): string {
   }
 }
 
-/** The one Warning about machines that answer for many addresses; '' if there are none. */
+/** Returns a single Warning message that lists all detected ARP proxies, or '' if there are none. */
 export function proxySentence(proxies: readonly ArpProxy[]): string {
   if (proxies.length === 0) return ''
   const who = list(proxies.map(({ mac, link }) => `${mac} on interface ${link}`))

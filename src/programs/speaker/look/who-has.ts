@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Asks the link for one address because somebody wants to know now. The question takes its turn like all others. */
+/**
+ * Implements the `who-has` query: an on-demand ARP/NDP probe of one address, subject to the same rate limit as all
+ * other probes.
+ */
 import type { LinkAnswers } from '../../../advice/link-answers.ts'
 import { type Clock, within } from '../../../lib/clock.ts'
 import { formatIp, type Ip } from '../../../lib/ip.ts'
@@ -14,10 +17,13 @@ type Asking = Readonly<{
   clock: Clock
 }>
 
-/** Below the time for which the command line waits. */
+/** Timeout for the probe, shorter than the CLI's request timeout. */
 const ANSWER_MS = 4500
 
-/** `instead`: a node whose speaker hears more. Null: the turn of this speaker has not come in time. */
+/**
+ * Probes an address and returns the hosts that replied. Returns `instead` with the name of a node that is better placed
+ * to probe, or null if the probe did not finish in time because of the rate limit.
+ */
 export async function whoHas(
   address: Ip,
   { view: { node, decisions }, ring, stations, clock }: Asking,
@@ -28,7 +34,7 @@ export async function whoHas(
   const isNear = ring?.networks.around(address)
   const canAsk = (one: string) => one !== node && isNear?.(one) && !ring?.unaware.has(one) && !ring?.mute.has(one)
   const instead = ring?.speakers.values().find(canAsk)
-  // The owner passes the question on, unless it is the only one there.
+  // The owner of the address delegates the query, unless it is the only speaker on that network.
   const canProbe = link !== null && stations.canProbe(ip, link)
   if (instead !== undefined && (!link || isOwner)) return { instead }
   if (!link) return { node, link: '', isOwner, nodes: [], strangers: [] }

@@ -20,12 +20,12 @@ function listFor(addressesByInterface: Readonly<Record<string, readonly string[]
 
 const CASES = [
   {
-    name: 'lists a virtual IP, and not the address of the Node',
+    name: "lists a virtual IP but not the Node's address",
     links: { eth0: ['192.0.2.11', '192.0.2.100'] },
     expected: ['192.0.2.100 eth0'],
   },
   {
-    name: 'lists an address on lo that no pool has yet',
+    name: 'lists an address on lo that is not in any pool yet',
     links: { lo: ['127.0.0.1', '::1', '2001:db8::7'] },
     expected: ['2001:db8::7 lo'],
   },
@@ -35,7 +35,7 @@ const CASES = [
     expected: ['192.0.2.100 eth0'],
   },
   {
-    name: 'lists an address of several interfaces once',
+    name: 'lists an address only once if several interfaces have it',
     links: { veth1: ['10.244.0.1'], veth2: ['10.244.0.1'] },
     expected: ['10.244.0.1 veth1'],
   },
@@ -44,7 +44,7 @@ for (const { name, links, expected } of CASES) {
   test(`listInterfaceAddresses ${name}`, () => assert.deepEqual(listFor(links), expected))
 }
 
-test('listInterfaceAddresses keeps the addresses of pools if there are too many', () => {
+test('listInterfaceAddresses prefers addresses inside pools when it truncates the list', () => {
   const listed = listFor({ br0: Array.from({ length: 100 }, (_, at) => `10.0.0.${at}`), eth0: ['192.0.2.100'] })
   assert.equal(listed.length, MAX_INTERFACE_ADDRESSES)
   assert.equal(listed.at(-1), '192.0.2.100 eth0')

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Lists the addresses of this node that Kubernetes does not know, so that the controller can avoid them. */
+/** Lists the addresses of this node that are not in its Node object, so that the controller does not allocate them. */
 import { compareIp, formatIp, parseIp } from '../../../lib/ip.ts'
 import type { Link } from '../../../lib/net.ts'
 import type { Model } from '../../../model/model.ts'
 import { type InterfaceAddress, MAX_INTERFACE_ADDRESSES } from '../../../model/network.ts'
 
 /**
- * kube-proxy in IPVS mode and kube-router put the address of every Service on these dummy interfaces, and remove it only
- * some time after the Service. Such an address says nothing about other users.
+ * Dummy interfaces to which kube-proxy in IPVS mode and kube-router assign every Service address, removing it only some
+ * time after the Service is deleted. Addresses on them do not indicate a conflict.
  */
 const SERVICE_PROXY_INTERFACES: ReadonlySet<string> = new Set(['kube-ipvs0', 'kube-dummy-if'])
 
 /**
- * Returns `status.interfaceAddresses` for `node`, sorted by address. `links` are all interfaces, also those that Layer 2 does
- * not use: kube-vip in BGP mode puts its address on `lo`. Addresses outside the pools are included, so that the controller
- * knows them before their pool is created; they are the first to be left out if there are too many.
+ * Returns `status.interfaceAddresses` for `node`, sorted by address. `links` holds all interfaces, including those that
+ * Layer 2 does not use, because kube-vip in BGP mode puts its address on `lo`. Addresses outside the pools are included
+ * so that the controller knows them before their pool is created; they are dropped first if there are too many.
  */
 export function listInterfaceAddresses(
   node: string,

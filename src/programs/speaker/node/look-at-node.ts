@@ -8,7 +8,10 @@ import { listRequiredInterfaces, listUnusableInterfaces } from '../layer2/unusab
 import { decodeMetadata } from '../ring/ring-metadata.ts'
 import { type Companion, type NodeScene, nodeFindings } from './node-findings.ts'
 
-/** Returns what is wrong with this node now. `listenerConflicts` has a message for each TCP port that is in use. */
+/**
+ * Runs the node checks on the current state of this node and returns their findings. `listenerConflicts` has a message
+ * for each TCP port that is already in use.
+ */
 export function lookAtNode(parts: Reported, listenerConflicts: readonly string[]): readonly Finding[] {
   const { speaker, responder, membership, routing, links, excludeInterfaces } = parts
   const { node, configuration } = speaker.view
@@ -23,7 +26,7 @@ export function lookAtNode(parts: Reported, listenerConflicts: readonly string[]
       ? listUnusableInterfaces(listRequiredInterfaces(configuration.model, node), responder)
       : [],
     ring: membership && ringOf(membership),
-    // The table of routes can be long, so it is read only where it matters.
+    // The routing table can be large, so it is read only when the result is needed.
     kernel: {
       strictLinks,
       defaultLink: strictLinks.size > 0 && cards.length > 1 ? defaultLink() : null,

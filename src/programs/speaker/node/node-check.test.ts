@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
 import { NodeCheck } from './node-check.ts'
 
-/** `found`: codes of the findings, from now on. */
+/** Creates a check runner whose runs return findings with the codes in `state.found`. */
 function rig() {
   const clock = new SimClock()
   const state = { found: [] as string[], peerNodes: [] as string[], looks: 0, told: '' }
@@ -25,14 +25,14 @@ function rig() {
   return { clock, state, check }
 }
 
-test('a healthy node is looked at once after a change, and then costs nothing', async () => {
+test('NodeCheckRunner checks a healthy node once after a burst of changes and then sets no timer', async () => {
   const { clock, state, check } = rig()
   for (let at = 0; at < 5; at++) check.changed()
   await clock.advance(3_600_000)
   assert.deepEqual([state.looks, clock.waiting], [1, 0])
 })
 
-test('a finding is told after ten seconds, also where there is always a change', async () => {
+test('NodeCheckRunner reports a finding after 10 s, even during continuous changes', async () => {
   for (const changes of [1, 10]) {
     const { clock, state, check } = rig()
     state.found = ['interfaceMissing']
@@ -45,7 +45,7 @@ test('a finding is told after ten seconds, also where there is always a change',
   }
 })
 
-test('speakers that restart one after the other are no finding, and a further one hides none', async () => {
+test('NodeCheckRunner ignores a rolling restart of speakers and keeps a finding when another speaker becomes unreachable', async () => {
   const { clock, state, check } = rig()
   const miss = async (nodes: string, forMs: number) => {
     Object.assign(state, { found: ['speakerUnreached'], peerNodes: nodes.split(' and ') })
@@ -58,7 +58,7 @@ test('speakers that restart one after the other are no finding, and a further on
   assert.equal(await miss('d and e', 3000), 'speakerUnreached')
 })
 
-test('a finding whose end no event tells is looked for again, until it is gone', async () => {
+test('NodeCheckRunner polls a finding whose resolution causes no event until it clears', async () => {
   const { clock, state, check } = rig()
   state.found = ['reversePathFilter']
   check.changed()

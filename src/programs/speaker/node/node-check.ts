@@ -4,26 +4,32 @@ import type { Finding } from '../../../advice/finding.ts'
 import type { NodeCode } from '../../../advice/node-codes.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 
-/** Changes within this time share a look. */
+/** Debounce delay, so that changes within this time share one check run. */
 const GATHER_MS = 2500
-/** A finding has to last this long: while speakers start or stop, they miss each other for a while. */
+/**
+ * Time for which a finding must persist before it is reported, because speakers briefly lose contact while they start
+ * or stop.
+ */
 const LASTS_MS = 7500
-/** No event tells when these end, so the node is looked at again while one of them lasts. */
+/** Codes of findings whose resolution causes no event, so the checks are polled while one of them is present. */
 const SILENT_ENDS: ReadonlySet<string> = new Set<NodeCode>(['reversePathFilter', 'hostPortInUse', 'speakerUnwatched'])
 
 export type NodeCheckOptions = Readonly<{
   clock: Clock
   look(): readonly Finding[]
-  /** Gets all findings that have lasted, after each look. */
+  /** Called after each check run with all findings that have persisted long enough. */
   tell(findings: readonly Finding[]): void
 }>
 
-/** Looks for what is wrong with the node after each change, and tells what lasts. A healthy node costs nothing meanwhile. */
+/**
+ * Runs the node checks after each change and reports the findings that persist. A healthy node runs no checks between
+ * changes.
+ */
 export class NodeCheck {
   readonly #options: NodeCheckOptions
   #timer: Timer | null = null
   #dueMs = Number.POSITIVE_INFINITY
-  /** When each finding of the last look was first seen. */
+  /** The time at which each finding of the last run was first observed. */
   #sinceMs: ReadonlyMap<string, number> = new Map()
   #told: readonly Finding[] = []
 
@@ -31,7 +37,7 @@ export class NodeCheck {
     this.#options = options
   }
 
-  /** Something has changed that a finding depends on. No change puts a look off. */
+  /** Schedules a check run because an input has changed. Further calls never postpone a scheduled run. */
   changed(): void {
     this.#lookAt(this.#options.clock.monotonicMs() + GATHER_MS)
   }
@@ -66,7 +72,9 @@ export class NodeCheck {
   }
 }
 
-/** A finding about other speakers counts as a new one when those speakers change, so its delay starts again. */
+/**
+ * Returns the identity of a finding. It includes the peer nodes, so that the reporting delay restarts when they change.
+ */
 function keyOf({ code, peerNodes = [] }: Finding): string {
   return [code, ...peerNodes].join()
 }

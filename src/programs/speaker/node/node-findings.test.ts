@@ -41,27 +41,40 @@ const BARE: Omit<NodeScene, 'model'> = {
 const LAN = pool('lan', ['192.168.1.100-192.168.1.110'])
 const FAR = pool('far', ['203.0.113.0/28'])
 
-/** Name, what differs from a healthy node, objects besides the Nodes, and the sentences of the findings by code. */
+/**
+ * A test case: name, differences from a healthy node, objects in addition to the Nodes, and the expected messages by
+ * finding code.
+ */
 type Case = readonly [string, Partial<NodeScene>, readonly KubeObject[], Readonly<Record<string, RegExp>>]
 const CASES: readonly Case[] = [
   ['nothing', {}, [LAN, l2('lan')], {}],
   [
-    'no carrier in the network of a pool',
+    "noCarrier if the link to a pool's network has no carrier",
     { links: [{ ...ETH0, carrier: false }, ETH1] },
     [LAN, l2('lan')],
     { noCarrier: /^there is no carrier on eth0, so clients of pool lan do not reach this node; check the cable/ },
   ],
   [
-    'no carrier on the named interface',
+    'noCarrier if the interface named by an L2Advertisement has no carrier',
     { links: [ETH0, { ...ETH1, carrier: false }] },
     [LAN, l2('lan', { interfaces: ['eth1'] })],
     { noCarrier: /^there is no carrier on eth1,/ },
   ],
-  ['no carrier where no client is', { links: [ETH0, { ...ETH1, carrier: false }] }, [LAN, l2('lan')], {}],
-  ['two ports in use', { portConflicts: ['port 1', 'port 2'] }, [], { hostPortInUse: /^port 1; port 2$/ }],
-  ['no ring', { ring: null }, [], {}],
   [
-    'a speaker that cannot be reached',
+    'nothing if a link that no pool uses has no carrier',
+    { links: [ETH0, { ...ETH1, carrier: false }] },
+    [LAN, l2('lan')],
+    {},
+  ],
+  [
+    'hostPortInUse with both of two conflicting ports',
+    { portConflicts: ['port 1', 'port 2'] },
+    [],
+    { hostPortInUse: /^port 1; port 2$/ },
+  ],
+  ['nothing if the memberlist is disabled', { ring: null }, [], {}],
+  [
+    'speakerUnreachable for speakers missing from the memberlist',
     ring({}, ['192.168.1.12', '192.168.1.99']),
     [],
     {
@@ -70,17 +83,32 @@ const CASES: readonly Case[] = [
     },
   ],
   [
-    'the same, while messages with another key arrive',
+    'a key mismatch for a missing speaker if undecryptable gossip arrives',
     { ring: { ...ring({}, ['192.168.1.12']).ring, hearsOtherKey: true } },
     [],
     { speakerUnreached: /^no speaker answers on n2; .*another key: restart the speakers/ },
   ],
-  ['the same on a node that Kubernetes has lost', ring({}, ['192.168.1.13']), [at('n3', '192.168.1.13', LOST)], {}],
-  ['one that answers by TCP only', ring({ isDeafToUdp: true }), [], { speakerUnreached: /n2 answer.* 7946\/UDP/ }],
-  ['one that is not heard by the watch', ring({ isWatched: false }), [], { speakerUnwatched: /from n2, .*7947\/UDP/ }],
-  ['one without a watch', ring({ isWatched: null }), [], {}],
   [
-    'a strict filter on a second card',
+    'nothing for a missing speaker whose Node has Ready=Unknown',
+    ring({}, ['192.168.1.13']),
+    [at('n3', '192.168.1.13', LOST)],
+    {},
+  ],
+  [
+    'speakerUnreachable for a speaker that responds only over TCP',
+    ring({ isDeafToUdp: true }),
+    [],
+    { speakerUnreached: /n2 answer.* 7946\/UDP/ },
+  ],
+  [
+    'speakerBfdDown for a speaker whose BFD session is down',
+    ring({ isWatched: false }),
+    [],
+    { speakerUnwatched: /from n2, .*7947\/UDP/ },
+  ],
+  ['nothing for a speaker with which no BFD session is expected', ring({ isWatched: null }), [], {}],
+  [
+    'a strict rp_filter on a second interface',
     { links: [ETH0, ETH1], ...strict('eth0', 'eth1') },
     [],
     {
@@ -88,25 +116,25 @@ const CASES: readonly Case[] = [
         /filter of eth1 is strict.* reached by eth0: run sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/,
     },
   ],
-  ['a strict filter on the only card', strict('eth0'), [], {}],
-  ['a loose filter on a second card', { links: [ETH0, ETH1] }, [], {}],
+  ['nothing for a strict rp_filter on the only interface', strict('eth0'), [], {}],
+  ['nothing for a loose rp_filter on a second interface', { links: [ETH0, ETH1] }, [], {}],
   [
-    'a strict filter on a VLAN',
+    'a strict rp_filter on a VLAN with its escaped sysctl name',
     { links: [ETH0, link('eth0.5', '10.0.5.11')], ...strict('eth0.5') },
     [],
     { reversePathFilter: / net\.ipv4\.conf\.eth0\/5\.rp_filter=2$/ },
   ],
   [
-    'larger packets than another node takes',
+    "mtuMismatch if the local MTU is larger than another node's",
     { links: [link('eth0', '192.168.1.11', 9000)] },
     [],
     { mtuDiffers: /up to 9000 bytes, and n2 .* 1500 at most: run ip link set dev eth0 mtu 1500$/ },
   ],
-  ['smaller packets than another node takes', ring({ mtu: 9000 }), [], {}],
-  ['a node with an unknown MTU', ring({ mtu: 0 }), [], {}],
-  ['a node behind a router with a smaller MTU', ring({ mtu: 1400, address: '192.168.2.12' }), [], {}],
+  ["nothing if the local MTU is smaller than another node's", ring({ mtu: 9000 }), [], {}],
+  ["nothing if another node's MTU is unknown", ring({ mtu: 0 }), [], {}],
+  ['nothing for a smaller MTU on a node behind a router', ring({ mtu: 1400, address: '192.168.2.12' }), [], {}],
   [
-    'sessions of another BGP daemon',
+    'conflicting sessions of another BGP daemon',
     {
       bgpConflicts: new Map([
         ['tor', 'first'],
@@ -117,21 +145,26 @@ const CASES: readonly Case[] = [
     [],
     { bgpSessionConflict: /^BGPPeer tor and spine: first$/ },
   ],
-  ['a failed check for such sessions', { bgpConflictCheckFailure: 'why' }, [], { bgpSessionsNotChecked: /^why$/ }],
   [
-    'an interface that this node lacks',
+    'a failure to check for conflicting BGP sessions',
+    { bgpConflictCheckFailure: 'why' },
+    [],
+    { bgpSessionsNotChecked: /^why$/ },
+  ],
+  [
+    'interfaceMissing if an L2Advertisement names an absent interface',
     {},
     [LAN, l2('lan', { interfaces: ['eth9'] })],
     { interfaceMissing: /^L2Advertisement lan is only for interface eth9, .* it has eth0$/ },
   ],
   [
-    'different interfaces of two advertisements',
+    'the absent interfaces of two L2Advertisements in one finding',
     {},
     [LAN, l2('dmz', { interfaces: ['eth8'] }), l2('lan', { interfaces: ['eth9'] })],
     { interfaceMissing: /^L2Advertisement dmz and lan is only for interface eth8 and eth9, / },
   ],
   [
-    'a named interface that is a bridge port',
+    'interfaceMissing if the named interface is a bridge port',
     {
       unusable: [
         { protocol: 'arp', name: 'eth0', reason: 'port', master: 'br0', replacement: 'br0', isNodeWide: false },
@@ -143,24 +176,29 @@ const CASES: readonly Case[] = [
         /^this node cannot answer ARP for L2Advertisement lan: eth0 is a port of br0; name br0 in spec\.interfaces instead$/,
     },
   ],
-  ['one of several interfaces', {}, [LAN, l2('lan', { interfaces: ['eth9', 'eth0'] })], {}],
+  ['nothing if one of several named interfaces exists', {}, [LAN, l2('lan', { interfaces: ['eth9', 'eth0'] })], {}],
   [
-    'a pool for Layer 2 that is in no network',
+    'a Layer 2 pool outside all local networks',
     {},
     [LAN, FAR, l2('all')],
     { poolOutsideNetworks: /^pool far is .* no network of this node contains it \(192\.168\.1\.0\/24\)/ },
   ],
-  ['such a pool of other nodes', {}, [FAR, l2('all', { nodeSelectors: [{ matchLabels: { rack: '2' } }] })], {}],
   [
-    'a pool only for BGP that is in a network',
+    'nothing for an off-link Layer 2 pool that only other nodes announce',
+    {},
+    [FAR, l2('all', { nodeSelectors: [{ matchLabels: { rack: '2' } }] })],
+    {},
+  ],
+  [
+    'a BGP-only pool inside a local network',
     {},
     [LAN, FAR, bgp('all')],
     { poolInsideNetwork: /^pool lan is announced by BGP only and lies in 192\.168\.1\.0\/24,/ },
   ],
-  ['the same pool for both', {}, [LAN, l2('lan'), bgp('lan')], {}],
+  ['nothing for an on-link pool announced by both Layer 2 and BGP', {}, [LAN, l2('lan'), bgp('lan')], {}],
 ]
 for (const [name, fields, objects, expected] of CASES) {
-  test(`a node with ${name}`, () => {
+  test(`runNodeChecks reports ${name}`, () => {
     const { model } = load(at('n1', '192.168.1.11'), at('n2', '192.168.1.12'), ...objects)
     const found = new Map(nodeFindings({ ...BARE, model, ...fields }).map((one) => [one.code, sentenceFor(one)]))
     assert.deepEqual([...found.keys()], Object.keys(expected))

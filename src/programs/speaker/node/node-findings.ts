@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is wrong with a node: the things that only its speaker can see. */
+/** Node checks: detects the network and configuration problems of a node that only its speaker can observe. */
 
 import type { Finding } from '../../../advice/finding.ts'
 import { NODE_CODES, type NodeCode } from '../../../advice/node-codes.ts'
@@ -16,49 +16,51 @@ import { isInNetwork, type Pool } from '../../../model/pool.ts'
 import { list } from '../../../model/wording.ts'
 import { filterUnusable, listProtocols } from '../../../plan/interfaces.ts'
 
-/** Another speaker of the ring. */
+/** The state of another speaker in the memberlist, as input for the node checks. */
 export type Companion = Readonly<{
   name: string
   address: string
-  /** Size of the largest packet on its link, in bytes; 0: unknown. */
+  /** MTU of the speaker's link in bytes; 0 if unknown. */
   mtu: number
-  /** Whether packets of the watch arrive; null: none are expected. */
+  /** Whether the BFD mesh session with the speaker is Up; null if no session is expected. */
   isWatched: boolean | null
-  /** It answers by TCP and not by UDP. */
+  /** Whether the speaker responds to memberlist probes over TCP but not over UDP. */
   isDeafToUdp: boolean
 }>
 
-/** What a speaker knows about its node, as input for everything that can be wrong with it. */
+/** Input of the node checks: the node's configuration, interfaces, memberlist state and kernel settings. */
 export type NodeScene = Readonly<{
   node: string
-  /** Null while there is no configuration. */
+  /** The loaded configuration; null until there is one. */
   model: Model | null
   /** The links that Layer 2 may use. */
   links: readonly Link[]
-  /** The interfaces that advertisements ask of this node, and on which it cannot answer; absent: none. */
+  /**
+   * The interfaces that L2Advertisements require on this node but on which it cannot answer ARP/NDP. Defaults to none.
+   */
   unusable?: readonly UnusableInterface[]
-  /** Null: there is no ring. */
+  /** The memberlist state; null if the memberlist is disabled. */
   ring: Readonly<{
-    /** Our own address there. */
+    /** The local memberlist bind address. */
     address: string
     port: number
     watchPort: number
     companions: readonly Companion[]
-    /** Addresses where a speaker should be, and none of the ring is. */
+    /** Addresses of expected speakers that are not in the memberlist. */
     unreached: readonly string[]
-    /** Whether messages arrive meanwhile that the key does not open. */
+    /** Whether gossip messages arrive that the local key cannot decrypt. */
     hearsOtherKey?: boolean
   }> | null
   kernel: KernelReadings
-  /** By the name of a session: the message about another daemon's session between the same addresses. */
+  /** Messages about other BGP daemons' sessions between the same addresses, by the name of the conflicting session. */
   bgpConflicts: ReadonlyMap<string, string>
-  /** Why the speaker cannot check for such sessions; null if it can. */
+  /** The reason why the speaker cannot check for conflicting BGP sessions; null if it can. */
   bgpConflictCheckFailure: string | null
-  /** One message for each port of the speaker that another program uses. */
+  /** One message for each of the speaker's ports that another process uses. */
   portConflicts?: readonly string[]
 }>
 
-/** What the kernel tells about this network namespace. */
+/** The reverse-path filter settings and default route of the speaker's network namespace. */
 export type KernelReadings = Readonly<{
   /** Names of the links with a strict reverse-path filter. */
   strictLinks: ReadonlySet<string>
@@ -66,7 +68,10 @@ export type KernelReadings = Readonly<{
   defaultLink: string | null
 }>
 
-/** `fix`: the command to run on the node; absent if the message says what to do. */
+/**
+ * A failed node check. `fix` is a command to run on the node; it is absent if the message already gives the
+ * remediation.
+ */
 export type NodeFlaw = Readonly<{ message: string; fix?: string }> & Pick<Finding, 'pools' | 'peerNodes' | 'cause'>
 
 const FLAWS: readonly (readonly [NodeCode, (scene: NodeScene) => NodeFlaw | null])[] = [
@@ -83,7 +88,7 @@ const FLAWS: readonly (readonly [NodeCode, (scene: NodeScene) => NodeFlaw | null
   ['poolInsideNetwork', poolInsideNetwork],
 ]
 
-/** Returns all that is wrong, one finding of each code. */
+/** Runs all node checks and returns their findings, at most one per code. */
 export function nodeFindings(scene: NodeScene): readonly Finding[] {
   return FLAWS.flatMap(([code, find]) => {
     const flaw = find(scene)
@@ -124,7 +129,9 @@ function speakerUnwatched({ ring }: NodeScene): NodeFlaw | null {
   return { message, peerNodes: unheard.map(({ name }) => name) }
 }
 
-/** Matters only with several networks, and on the links by which most clients are not reached. */
+/**
+ * Checks for a strict rp_filter. It matters only on multi-homed nodes, for links other than that of the default route.
+ */
 function reversePathFilter({ links, kernel: { strictLinks, defaultLink } }: NodeScene): NodeFlaw | null {
   const cards = links.filter((link) => answersArp(link) && networksOf([link]).some(({ family }) => family === 'ipv4'))
   const strict = cards.filter(({ name }) => strictLinks.has(name) && name !== defaultLink).map(({ name }) => name)
@@ -136,12 +143,15 @@ function reversePathFilter({ links, kernel: { strictLinks, defaultLink } }: Node
   }
 }
 
-/** In names of sysctl(8), a dot separates parts, and a slash stands for a dot. */
+/** Escapes an interface name for sysctl(8), where a dot separates components and a slash stands for a literal dot. */
 function sysctlName(link: string): string {
   return link.replaceAll('.', '/')
 }
 
-/** The node with the larger packets reports it: they are lost on the way to the others. */
+/**
+ * Checks for an MTU mismatch with speakers on the same link. The node with the larger MTU reports it, because its
+ * packets are the ones dropped.
+ */
 function mtuDiffers({ links, ring }: NodeScene): NodeFlaw | null {
   const link = links.find(({ addresses }) => addresses.some(({ address }) => address === ring?.address))
   if (!ring || !link) return null
@@ -158,14 +168,20 @@ function isOn(link: Link, address: string): boolean {
   return ip !== undefined && onLink(ip, [link]) !== null
 }
 
-/** The message has the addresses of the first session; `peers` lists all of them. */
+/**
+ * Reports BGP sessions that conflict with another daemon's. The message has the addresses of the first session only;
+ * `peers` lists all of them.
+ */
 function findBgpSessionConflict({ bgpConflicts }: NodeScene): NodeFlaw | null {
   const [message] = bgpConflicts.values()
   const names = [...new Set(bgpConflicts.keys().map(bgpPeerOf))]
   return message === undefined ? null : { message: `BGPPeer ${list(names)}: ${message}` }
 }
 
-/** Finds advertisements whose interfaces exist, but cannot be used. An interface that is down is left to `noCarrier`. */
+/**
+ * Checks for L2Advertisements whose interfaces exist but cannot be used. An interface that is down is reported as
+ * `noCarrier` instead.
+ */
 function checkUnusableInterfaces({ node, model, links, unusable = [] }: NodeScene): NodeFlaw | null {
   const blocked = (model?.pools ?? []).flatMap((pool) => {
     const ads = model?.l2ByPool.get(pool.name)?.filter(({ nodes }) => nodes.has(node)) ?? []
@@ -204,7 +220,7 @@ function interfaceMissing({ node, model, links }: NodeScene): NodeFlaw | null {
   return { message }
 }
 
-/** The interfaces by which clients would reach a pool, if none of them has a carrier. */
+/** Checks for pools none of whose Layer 2 interfaces has a carrier. */
 function noCarrier({ node, model, links }: NodeScene): NodeFlaw | null {
   const ways = (model?.pools ?? []).map((pool) => {
     const ads = model?.l2ByPool.get(pool.name)?.filter((ad) => ad.nodes.has(node)) ?? []
@@ -220,7 +236,10 @@ function noCarrier({ node, model, links }: NodeScene): NodeFlaw | null {
   return { message }
 }
 
-/** Hosts ask by ARP only for addresses of their own network. */
+/**
+ * Checks for Layer 2 pools outside the node's networks. Hosts send ARP requests only for addresses in their own
+ * network.
+ */
 function poolOutsideNetworks({ node, model, links }: NodeScene): NodeFlaw | null {
   const networks = networksOf(links)
   const answered = (model?.pools ?? []).filter(({ name }) =>
@@ -233,7 +252,10 @@ function poolOutsideNetworks({ node, model, links }: NodeScene): NodeFlaw | null
   return { message, pools: outside.map(({ name }) => name) }
 }
 
-/** Hosts of that network ask by ARP, and nobody answers. */
+/**
+ * Checks for BGP-only pools inside one of the node's networks. Hosts there resolve the addresses by ARP, and no node
+ * replies.
+ */
 function poolInsideNetwork({ node, model, links }: NodeScene): NodeFlaw | null {
   const networks = networksOf(links)
   const routed = (model?.pools ?? []).filter(({ name }) => {

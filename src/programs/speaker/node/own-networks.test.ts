@@ -9,7 +9,7 @@ import { draftModel } from '../../../model/load.ts'
 import { NodeNetworks } from '../../../plan/networks.ts'
 import { isAmongFirstNodes, networksToTell } from './own-networks.ts'
 
-/** All nodes are in 10.9.0.0/24, too, which their Nodes do not say. */
+/** InternalIPs by node. All nodes are also in 10.9.0.0/24, which their Node objects do not list. */
 const ADDRESSES = { a: '10.1.0.11', b: '10.1.0.12', c: '10.2.0.13' }
 const NODES = Object.entries(ADDRESSES).map(([name, address]) =>
   node(name, {}, { addresses: [{ type: 'InternalIP', address }] }),
@@ -28,11 +28,26 @@ function told(name: keyof typeof ADDRESSES, { live = ['a', 'b', 'c'], metallb = 
 }
 
 const CASES: readonly (readonly [string, keyof typeof ADDRESSES, Ring, readonly string[]])[] = [
-  ['the second speaker of a network tells nothing', 'b', {}, []],
-  ['the first speaker of another rack tells of that rack', 'c', {}, ['10.2.0.0/24']],
-  ['the next speaker takes over from a dead one', 'b', { live: ['b', 'c'] }, ['10.1.0.0/24', '10.9.0.0/24']],
-  ["MetalLB's speakers do not count", 'b', { metallb: ['a'] }, ['10.1.0.0/24', '10.9.0.0/24']],
-  ['the ring says who is in a network with a pool', 'b', { withPool: ['b', 'c'] }, ['10.9.0.0/24']],
+  ['buildNetworksStatus reports nothing on the second speaker of a network', 'b', {}, []],
+  ["buildNetworksStatus reports a rack's network on the first speaker of that rack", 'c', {}, ['10.2.0.0/24']],
+  [
+    'buildNetworksStatus reports on the next speaker when the first one is dead',
+    'b',
+    { live: ['b', 'c'] },
+    ['10.1.0.0/24', '10.9.0.0/24'],
+  ],
+  [
+    'buildNetworksStatus ignores upstream MetalLB speakers when choosing the reporter',
+    'b',
+    { metallb: ['a'] },
+    ['10.1.0.0/24', '10.9.0.0/24'],
+  ],
+  [
+    'buildNetworksStatus uses memberlist metadata to find the speakers in a network with a pool',
+    'b',
+    { withPool: ['b', 'c'] },
+    ['10.9.0.0/24'],
+  ],
 ]
 for (const [what, name, ring, expected] of CASES) {
   test(what, () =>
@@ -43,7 +58,7 @@ for (const [what, name, ring, expected] of CASES) {
   )
 }
 
-test('each network has the addresses that are inside it', () => {
+test('buildNetworksStatus lists the node address, gateways and name servers inside each network', () => {
   assert.deepEqual(told('a', {}), [
     { prefix: '10.1.0.0/24', nodeAddresses: ['10.1.0.11'], gateways: ['10.1.0.1'], nameServers: ['10.1.0.2'] },
     { prefix: '10.9.0.0/24', nodeAddresses: ['10.9.0.5'] },
@@ -82,7 +97,7 @@ const ROUTE_CASES = [
   },
 ]
 for (const { name, own, routes, expected } of ROUTE_CASES) {
-  test(`networksToTell: only a subnet loses its first and last address, with ${name}`, () => {
+  test(`buildNetworksStatus excludes the first and last address of only the subnet, given ${name}`, () => {
     const { model } = draftModel(NODES, { namespace: NAMESPACE })
     const links = [{ ...ETH0, addresses: [own], onLinkPrefixes: routes }]
     const networks = networksToTell({ node: 'a', model, links, ring: null }, () => SETTINGS)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which networks this speaker tells the controller of. Of all speakers in a network, the first by name does that. */
+/**
+ * Selects the networks that this speaker reports to the controller. Each network is reported by its first speaker by
+ * name.
+ */
 import { type Link, networksOf } from '../../../lib/net.ts'
 import { type Cidr, contains } from '../../../lib/prefix.ts'
 import type { Model } from '../../../model/model.ts'
@@ -12,17 +15,20 @@ export type NetworkScene = Readonly<{
   model: Pick<Model, 'nodes' | 'pools'>
   /** The links that Layer 2 may use, and that have a carrier. */
   links: readonly Link[]
-  /** Null without a member list: then no speaker knows whether another one lives, and each tells of its networks. */
+  /**
+   * The memberlist view, or null without a memberlist. No speaker then knows which others are alive, so each reports
+   * its networks.
+   */
   ring: Pick<RingView, 'speakers' | 'unaware' | 'networks'> | null
 }>
 
-/** What the kernel and the resolver of the node use. Read only by a speaker that has something to tell. */
+/** The node's default gateways and DNS name servers. Read only by a speaker that has a network to report. */
 export type NodeSettings = Readonly<{ gateways: readonly string[]; nameServers: readonly string[] }>
 
 /**
- * The networks in which no speaker of ours with an earlier name is. Who is in a network, the addresses of the Nodes say, and
- * for a network with a pool the ring. Any other network, such as one that waits for its pool, is left to the very first
- * speaker.
+ * Returns the local networks that contain no metallb-ts speaker with an earlier name. Network membership comes from the
+ * Node addresses and, for a network with a pool, from memberlist metadata. Any other network, such as one whose pool
+ * does not exist yet, is reported by the first speaker of the cluster.
  */
 export function firstIn({ node, model: { nodes, pools }, links, ring }: NetworkScene): readonly Cidr[] {
   const earlier = [...(ring?.speakers ?? [])].filter((name) => name < node && !ring?.unaware.has(name))
@@ -35,26 +41,28 @@ export function firstIn({ node, model: { nodes, pools }, links, ring }: NetworkS
   return networksOf(links).filter(isOurs).slice(0, MOST_NETWORKS)
 }
 
-/** `status.networks` of this speaker. */
+/** Builds `status.networks` of this speaker's ConfigurationState. */
 export function networksToTell(scene: NetworkScene, readSettings: () => NodeSettings): readonly KnownNetwork[] {
   const networks = firstIn(scene)
   if (networks.length === 0) return []
   const settings = readSettings()
   return networks.map((network) => {
     const own = scene.links.flatMap(({ addresses }) => addresses.filter((one) => one.prefixBits === network.prefixBits))
-    // Further addresses in the same network may be those of Services, which kube-vip and keepalived add there.
+    // Report only the first address: the others may be Service addresses added by kube-vip or keepalived.
     const [first] = knownNetwork(network, () => own.map(({ address }) => address)).nodeAddresses ?? []
     return knownNetwork(network, (role) => (role === 'nodeAddresses' ? [first] : settings[role]))
   })
 }
 
-/** More than one, because the first Node may run no speaker. */
+/**
+ * Maximum number of nodes per network that send probe bursts. More than one, because the first Node may run no speaker.
+ */
 const MAX_BURSTING_NODES = 3
 
 /**
- * Whether the node is one of the first Nodes by name in the network. Without a memberlist every speaker reports its networks,
- * and only these probe a new pool in a burst, so that the number of probes does not grow with the cluster. In a network that
- * no Node lists, the first Nodes of the cluster do.
+ * Returns whether the node is among the first three Nodes by name in the network. Without a memberlist every speaker
+ * reports its networks, and only these nodes probe a new pool in a burst, so that the number of probes does not grow
+ * with the cluster. For a network that no Node lists, the first Nodes of the cluster are used.
  */
 export function isAmongFirstNodes(node: string, network: Cidr, { nodes }: Pick<Model, 'nodes'>): boolean {
   const live = [...nodes.values()].filter(({ isLost }) => !isLost)

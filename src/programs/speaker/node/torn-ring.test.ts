@@ -9,23 +9,27 @@ const watched = (name: string): TornMember => ({ name, state: 'suspect', detour:
 const TORN =
   'error ringTorn: n1 and n2 reach each other only by the watch, so a restart or a drain gives addresses two owners'
 
-/** Name, the other members as n2 knows them, and the findings without their last words. */
+/** Test cases: name, the other members as n2 sees them, and the expected findings without the common remediation. */
 const CASES: readonly (readonly [string, readonly TornMember[], readonly string[]])[] = [
-  ['all answer', [direct('n1'), direct('n3')], []],
-  ['an answer by TCP is another finding', [{ ...direct('n1'), detour: { way: 'tcp' } }], []],
-  ['one relay', [relayed('n1'), direct('n3')], ['warning speakerRelayed: n1 and n2 reach each other only through n3']],
+  ['reports nothing if all members are directly reachable', [direct('n1'), direct('n3')], []],
+  ['leaves a member that responds only over TCP to another check', [{ ...direct('n1'), detour: { way: 'tcp' } }], []],
   [
-    'several closed paths and relays',
+    'warns about a member that is reachable only through a relay',
+    [relayed('n1'), direct('n3')],
+    ['warning speakerRelayed: n1 and n2 reach each other only through n3'],
+  ],
+  [
+    'lists several blocked paths and relays in one warning',
     [relayed('n5'), relayed('n1'), direct('n4'), direct('n3')],
     ['warning speakerRelayed: n2 reaches n1 and n5 only through n3 and n4'],
   ],
-  ['the relay has just died', [relayed('n1'), { name: 'n3', state: 'dead' }], [TORN]],
-  ['only the watch answers', [watched('n1'), direct('n3')], [TORN]],
-  ['the member behind the relay has left', [{ ...relayed('n1'), state: 'left' }, direct('n3')], []],
+  ['reports an error when the last relay dies', [relayed('n1'), { name: 'n3', state: 'dead' }], [TORN]],
+  ['reports an error for a member that is reachable only by BFD', [watched('n1'), direct('n3')], [TORN]],
+  ['ignores a relayed member that has left', [{ ...relayed('n1'), state: 'left' }, direct('n3')], []],
 ]
 
 for (const [name, others, expected] of CASES) {
-  test(`a torn ring: ${name}`, () => {
+  test(`checkGossipPort ${name}`, () => {
     const found = tornFindings('n2', 7946, [direct('n2'), ...others])
     assert.deepEqual(
       found.map(({ severity, code, message }) => `${severity} ${code}: ${message}`),

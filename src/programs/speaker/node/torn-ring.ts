@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the live speakers to which the port of the member list is closed. The member list has made sure of that. */
+/** Reports live speakers whose gossip port is blocked from this node, based on the memberlist's direct path checks. */
 
 import type { Finding } from '../../../advice/finding.ts'
 import { NODE_CODES, type TORN_CODES } from '../../../advice/node-codes.ts'
@@ -9,12 +9,15 @@ import { isLive } from '../ring/ring-search.ts'
 
 export type TornMember = Pick<MemberView, 'name' | 'state' | 'detour'>
 
-/** Returns one finding of each code at most. Both ends of a single closed path say the same sentence. */
+/**
+ * Returns the findings for members that are reachable only indirectly or only by BFD, at most one per code. Both ends
+ * of a single blocked path produce the same message.
+ */
 export function tornFindings(node: string, port: number, members: readonly TornMember[]): readonly Finding[] {
   if (!members.some(({ detour }) => detour)) return []
   const others = members.filter((member) => member.name !== node && isLive(member))
   const relays = namesOf(others.filter(({ detour }) => !detour || detour.way === 'tcp')).toSorted()
-  // When the last relay has gone, the ring is torn, although the member list needs seconds to find that out.
+  // Without any relay, gossip is already blocked, although the memberlist needs seconds to detect that.
   const [relayed, torn] = [relays.length > 0 ? ['relay'] : [], relays.length > 0 ? ['watch'] : ['watch', 'relay']]
   const finding = (code: (typeof TORN_CODES)[number], ways: readonly string[], how: string): readonly Finding[] => {
     const names = namesOf(others.filter(({ detour }) => detour && ways.includes(detour.way))).toSorted()

@@ -7,7 +7,7 @@ import { describeOmitted } from './checkpoint-quota.ts'
 /** Reports whether the speaker can write its checkpoint: as a metric, and as a finding for `status` and `doctor`. */
 export class CheckpointHealth {
   #error: string | null = null
-  /** Names the namespaces that exceed their quota; null if there are none. */
+  /** Message that names the namespaces over their checkpoint quota; null if there are none. */
   #omission: string | null = null
   #listener: ((findings: readonly Finding[]) => void) | null = null
 
@@ -17,7 +17,9 @@ export class CheckpointHealth {
       .readFrom(() => [[{}, Number(this.#error !== null)]])
   }
 
-  /** Takes the error of the latest write, or null if it succeeded, and the namespaces that it omitted. */
+  /**
+   * Records the result of the latest checkpoint write: its error (null on success) and the namespaces that it omitted.
+   */
   record(error: string | null, omitted?: ReadonlySet<string>): void {
     const omission = omitted?.size ? describeOmitted(omitted) : null
     if (error === this.#error && omission === this.#omission) return

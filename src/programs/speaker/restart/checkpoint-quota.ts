@@ -1,27 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Limits the space that the Services and EndpointSlices of one namespace take in the speaker's checkpoint. */
+/** Limits the space that the Services and EndpointSlices of one namespace use in the speaker's checkpoint. */
 import type { DatabaseSync } from 'node:sqlite'
 import { type KubeObject, keyOf } from '../../../lib/object.ts'
 
-/** The volume has 32 MiB, and SQLite's journal can be as large as the changed rows. 10,000 ordinary Services need 10 MB. */
+/**
+ * Checkpoint quota per namespace in MiB. The volume has 32 MiB, and SQLite's journal can be as large as the changed
+ * rows. 10,000 ordinary Services need 10 MB.
+ */
 const MAX_MIB_PER_NAMESPACE = 12
-/** A namespace is measured after it has written this much, so that the cost of one change does not grow with its size. */
+/**
+ * Bytes written for a namespace before its size is measured again, so that the cost of one change does not grow with
+ * that size.
+ */
 const MEASURE_AFTER_BYTES = 2 ** 20
-/** SQLite moves the end of a longer row to overflow pages, of which the last one can be nearly empty. */
+/**
+ * Largest row that SQLite stores inline. The rest of a longer row goes to overflow pages, the last of which can be
+ * nearly empty.
+ */
 const MAX_INLINE_BYTES = 990
 const PAGE_BYTES = 4096
 const TENANT_KINDS: readonly string[] = ['Service', 'EndpointSlice']
-/** Selects the keys that begin with the parameter. All names are ASCII, and `~` sorts after their characters. */
+/**
+ * SQL condition that matches the keys starting with the parameter. All names are ASCII, and `~` sorts after their
+ * characters.
+ */
 const WITH_PREFIX = "key > ?1 AND key < ?1 || '~'"
 const MEASURE = `SELECT total(bytes + iif(bytes > ${MAX_INLINE_BYTES}, ${PAGE_BYTES}, 0)) AS total
   FROM (SELECT octet_length(key) + octet_length(json) AS bytes FROM objects WHERE ${WITH_PREFIX})`
 
 /**
- * A namespace that exceeds the quota is omitted as a whole, because with a part of its EndpointSlices a speaker could elect
- * another node than its peers do. It stays omitted until the process ends, which has no other copy of the objects.
+ * Enforces the per-namespace checkpoint quota. A namespace over the quota is omitted entirely, because with only some
+ * of its EndpointSlices a speaker could elect a different node than its peers. It stays omitted until the process
+ * exits, because the speaker has no other copy of the objects.
  */
 export class CheckpointQuota {
-  /** By namespace: the bytes that were written since it was last measured. */
+  /** Bytes written since the last measurement, by namespace. */
   readonly #unmeasuredBytes = new Map<string, number>()
   readonly #omitted = new Set<string>()
 
@@ -30,7 +43,7 @@ export class CheckpointQuota {
     return this.#omitted
   }
 
-  /** Whether the object may be stored. */
+  /** Returns whether the object may be stored in the checkpoint. */
   allows({ kind, metadata }: KubeObject): boolean {
     return !this.#omitted.has(metadata.namespace) || !TENANT_KINDS.includes(kind)
   }
@@ -48,13 +61,17 @@ export class CheckpointQuota {
     deleteRows(database, namespace)
   }
 
-  /** Deletes the rows of the omitted namespaces again. Call it after a rollback, which may have restored them. */
+  /**
+   * Deletes the rows of the omitted namespaces again. Must be called after a rollback, which may have restored them.
+   */
   enforce(database: DatabaseSync): void {
     for (const namespace of this.#omitted) deleteRows(database, namespace)
   }
 }
 
-/** Returns the message for logs and findings. `namespaces` is not empty. */
+/**
+ * Returns the log and finding message for namespaces that exceed the checkpoint quota. `namespaces` must not be empty.
+ */
 export function describeOmitted(namespaces: ReadonlySet<string>): string {
   const [first] = namespaces
   const more = namespaces.size > 1 ? ` (and ${namespaces.size - 1} more)` : ''

@@ -38,7 +38,7 @@ const named = (name: string, value: unknown): KubeObject => ({
 const now = (name: string, value: unknown): ObjectEvent => ({ type: 'applied', object: named(name, value) })
 const gone = (name: string): ObjectEvent => ({ type: 'deleted', object: named(name, null) })
 
-/** JSON has no form for it. */
+/** An event whose object JSON.stringify rejects. */
 const FORMLESS: ObjectEvent = { type: 'applied', object: named('b', 1n) }
 
 async function written(path: string, ...steps: readonly (readonly ObjectEvent[])[]): Promise<void> {
@@ -58,36 +58,36 @@ function valuesIn(path: string): readonly unknown[] {
 
 const HISTORIES: [string, readonly (readonly ObjectEvent[])[], readonly unknown[]][] = [
   ['nothing', [], []],
-  ['the objects it began with', [[now('a', 1), now('b', 2)]], [1, 2]],
-  ['a new object', [[now('a', 1)], [now('b', 2)]], [1, 2]],
-  ['a changed object', [[now('a', 1), now('b', 2)], [now('a', 3)]], [3, 2]],
-  ['a deleted object', [[now('a', 1), now('b', 2)], [gone('a')]], [2]],
+  ['the objects of the first write', [[now('a', 1), now('b', 2)]], [1, 2]],
+  ['an object added by a later write', [[now('a', 1)], [now('b', 2)]], [1, 2]],
+  ['the latest version of a changed object', [[now('a', 1), now('b', 2)], [now('a', 3)]], [3, 2]],
+  ['only the remaining object after a deletion', [[now('a', 1), now('b', 2)], [gone('a')]], [2]],
   ['an object that was deleted and created again', [[now('a', 1)], [gone('a')], [now('a', 4)]], [4]],
-  ['the end of an unknown object', [[now('a', 1)], [gone('x')]], [1]],
-  ['text of every script', [[now('a', 'häß\u2028\n\t"\\')]], ['häß\u2028\n\t"\\']],
+  ['the same objects after the deletion of an unknown object', [[now('a', 1)], [gone('x')]], [1]],
+  ['non-ASCII and control characters unchanged', [[now('a', 'häß\u2028\n\t"\\')]], ['häß\u2028\n\t"\\']],
 ]
 for (const [name, steps, expected] of HISTORIES) {
-  test(`read again: ${name}`, async () => {
+  test(`CheckpointFile reads back ${name}`, async () => {
     const path = place()
     await written(path, ...steps)
     assert.deepEqual(valuesIn(path), expected)
   })
 }
 
-test('the first write replaces what an earlier process stored', async () => {
+test('CheckpointFile replaces the objects of a previous process on its first write', async () => {
   const path = place()
   await written(path, [now('a', 1), now('b', 2)])
   await written(path, [now('b', 3)], [now('c', 4)])
   assert.deepEqual(valuesIn(path), [3, 4])
 })
 
-test('a process that is killed while it replaces the state leaves the state before it', async () => {
+test('CheckpointFile keeps the previous content if the process is killed during the first write', async () => {
   const path = place()
   await written(path, [now('a', 'x'.repeat(300_000))])
   const state = new LastState(path)
   const writing = state.write(Array.from({ length: 1000 }, (_, index) => now(`b${index}`, 'y'.repeat(1000))))
   for (let turn = 0; turn < 3; turn++) await nextTurn()
-  assert.ok(existsSync(`${path}-journal`), 'it is still writing')
+  assert.ok(existsSync(`${path}-journal`), 'the write must still be in progress')
   const killed = `${dirname(path)}-killed`
   cleanUps.push(() => rmSync(killed, { recursive: true, force: true }))
   cpSync(dirname(path), killed, { recursive: true })
@@ -96,22 +96,26 @@ test('a process that is killed while it replaces the state leaves the state befo
   assert.deepEqual(valuesIn(join(killed, 'speaker-state')), ['x'.repeat(300_000)])
 })
 
-test('nobody but the owner may read the file', async () => {
+test('CheckpointFile creates its file with mode 0600', async () => {
   const path = place()
   await written(path, [now('a', 1)])
   assert.equal(statSync(path).mode & 0o777, 0o600)
 })
 
 const BAD: [string, (path: string) => void, RegExp][] = [
-  ['is text', (path) => writeFileSync(path, 'hello\n'.repeat(1000)), /file is not a database$/],
-  ['lacks its end', (path) => writeFileSync(path, Buffer.alloc(5000), { flag: 'r+' }), /file is not a database$/],
-  ['may be written by others', (path) => chmodSync(path, 0o622), /can be written by other users$/],
+  ['contains plain text', (path) => writeFileSync(path, 'hello\n'.repeat(1000)), /file is not a database$/],
+  [
+    'is overwritten with zeros',
+    (path) => writeFileSync(path, Buffer.alloc(5000), { flag: 'r+' }),
+    /file is not a database$/,
+  ],
+  ['is writable by other users', (path) => chmodSync(path, 0o622), /can be written by other users$/],
   ['is a directory', (path) => (rmSync(path), mkdirSync(path)), /is no file$/],
-  ['is a link to another file', (path) => (rmSync(path), symlinkSync('/etc/passwd', path)), /is no file$/],
-  ['has a journal of somebody else', (path) => symlinkSync('/etc/passwd', `${path}-journal`), /-journal is no file$/],
+  ['is a symlink', (path) => (rmSync(path), symlinkSync('/etc/passwd', path)), /is no file$/],
+  ['has a symlink as its journal', (path) => symlinkSync('/etc/passwd', `${path}-journal`), /-journal is no file$/],
 ]
 for (const [name, harm, expected] of BAD) {
-  test(`a file that ${name} is a fault when it is read, and replaced when it is written`, async () => {
+  test(`CheckpointFile fails to read a file that ${name} and replaces it on write`, async () => {
     const path = place()
     await written(path, [now('a', 1)])
     harm(path)
@@ -121,13 +125,13 @@ for (const [name, harm, expected] of BAD) {
   })
 }
 
-test('a place where nothing can be written is a fault that names it', async () => {
+test('CheckpointFile names the path in the error if it is not writable', async () => {
   const file = place()
   writeFileSync(file, '')
   await assert.rejects(written(join(file, 'state'), [now('a', 1)]), /^Fault: cannot write .*\/speaker-state\/state: /)
 })
 
-test('LastState is unreadable after a failed write, until a later write catches up', async () => {
+test('CheckpointFile is unreadable after a failed write until a later write succeeds', async () => {
   const path = place()
   const state = new LastState(path)
   await state.write([now('a', 1), now('c', 3)])
@@ -138,7 +142,7 @@ test('LastState is unreadable after a failed write, until a later write catches 
   assert.deepEqual(valuesIn(path), [2, 3])
 })
 
-test('if the first write fails, what an earlier process stored is gone: it would bring back what was deleted', async () => {
+test("CheckpointFile deletes the previous process's file if the first write fails, so that deleted objects are not restored", async () => {
   const path = place()
   await written(path, [now('a', 1)])
   const state = new LastState(path)
@@ -155,9 +159,9 @@ function createSlice(namespace: string, index: number, padding: string): ObjectE
   return { type: 'applied', object }
 }
 
-// A row of slightly more than 1000 bytes takes a whole overflow page.
+// A row of slightly more than 1000 bytes uses a whole SQLite overflow page.
 for (const chars of [900, 300_000]) {
-  test(`LastState omits only the namespace that exceeds its quota with objects of ${chars} characters`, async () => {
+  test(`CheckpointFile omits only the namespace that exceeds its quota with objects of ${chars} characters`, async () => {
     const [path, padding] = [place(), 'x'.repeat(chars)]
     const flood = Array.from({ length: 2 ** 25 / (chars + 4000) }, (_, index) => createSlice('a', index, padding))
     const neighbours = ['a-b', 'a0'].map((namespace) => createSlice(namespace, 0, ''))
@@ -167,7 +171,7 @@ for (const chars of [900, 300_000]) {
   })
 }
 
-test('LastState does not charge a namespace for the earlier versions of its objects', async () => {
+test('CheckpointFile does not count replaced object versions towards the namespace quota', async () => {
   const path = place()
   await written(path, ...Array.from({ length: 20 }, () => [createSlice('a', 0, 'x'.repeat(1_000_000))]))
   assert.deepEqual(valuesIn(path), ['a'])

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The objects that a speaker knows, in an SQLite file for the next start. SQLite keeps the file whole if the process is
- * killed. Only a crash of the machine can damage the file, because fsync would stop the event loop.
+ * Stores the speaker's Kubernetes objects in an SQLite checkpoint file for the next start. SQLite keeps the file
+ * consistent if the process is killed. Only a crash of the host can corrupt it, because fsync is disabled to avoid
+ * blocking the event loop.
  */
 import { chmodSync, closeSync, constants, lstatSync, openSync, rmSync, statSync } from 'node:fs'
 import { DatabaseSync } from 'node:sqlite'
@@ -13,25 +14,29 @@ import { CheckpointQuota } from './checkpoint-quota.ts'
 
 export type LastStateFault = Readonly<{ code: 'lastState' }>
 
-/** The cache has 100 kB instead of 2 MB, since every node pays for it. */
+/**
+ * Initializes the database. The page cache is 100 kB instead of the default 2 MB, because it uses memory on every node.
+ */
 const SET_UP = `PRAGMA synchronous = OFF; PRAGMA cache_size = -100;
   CREATE TABLE IF NOT EXISTS objects (key TEXT PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID`
-/** How long to wait for a speaker that is ending and still writes. */
+/** SQLite busy timeout: how long to wait for a terminating speaker that is still writing. */
 const BUSY_MS = 1000
-/** Objects that are written before the event loop turns: about 2 ms. */
+/** Number of objects written before yielding to the event loop, which takes about 2 ms. */
 const AT_ONCE = 100
 const CURRENT_MODE = 0o600
 /**
- * The mode of a file that lacks changes, because a write has failed. Changing the mode needs no free space. Unlike deleting the
- * file, it lets a later write catch up, and the speaker has no other copy of the objects to write them all again.
+ * File mode that marks a checkpoint as stale after a failed write. Changing the mode needs no free disk space. Unlike
+ * deleting the file, it lets a later write catch up, which matters because the speaker has no other copy of the objects
+ * from which to rewrite it.
  */
 const STALE_MODE = 0o200
 
+/** The SQLite file in which the speaker checkpoints its Kubernetes objects across restarts. */
 export class LastState {
   readonly #path: string
   readonly #quota = new CheckpointQuota()
   #database: DatabaseSync | null = null
-  /** Whether the content is from an earlier process. */
+  /** Whether the file still holds the objects of a previous process. */
   #isOld = true
   #isStale = false
 
@@ -44,7 +49,10 @@ export class LastState {
     return this.#quota.omitted
   }
 
-  /** Returns what an earlier process stored; no objects if there is no file. Throws Fault. */
+  /**
+   * Returns the objects that a previous process stored and the file's modification time, or no objects if there is no
+   * file. Throws OperationalError if the file is unusable.
+   */
   read(): Readonly<{ objects: readonly KubeObject[]; writtenMs: number }> {
     try {
       const { mtimeMs: writtenMs = 0 } = statSync(this.#path, { throwIfNoEntry: false }) ?? {}
@@ -57,9 +65,9 @@ export class LastState {
   }
 
   /**
-   * Stores changes. The first call replaces what an earlier process stored. Throws Fault if that fails: the caller can try
-   * the same changes again. Until that succeeds no process reads the file, because it would bring back Services that were
-   * deleted.
+   * Writes object changes to the checkpoint in one transaction. The first call replaces the objects of a previous
+   * process. Throws OperationalError on failure, and the caller may retry the same changes. Until a retry succeeds no
+   * process reads the file, because it could restore deleted Services.
    */
   async write(events: Iterable<ObjectEvent>): Promise<void> {
     try {
@@ -90,7 +98,10 @@ export class LastState {
     }
   }
 
-  /** Never throws. If the file cannot be marked, it is deleted and stays open, so that all later writes fail, too. */
+  /**
+   * Marks the file as stale. Never throws: if marking fails, the file is deleted but kept open, so that all later
+   * writes fail too.
+   */
   #markStale(): void {
     this.#isStale = true
     try {
@@ -106,7 +117,7 @@ export class LastState {
     this.#database = null
   }
 
-  /** Deletes the file. Never throws: what cannot be deleted cannot be opened either. */
+  /** Deletes the checkpoint file. Never throws, because a file that cannot be deleted cannot be opened either. */
   remove(): void {
     this.close()
     this.#unlink()
@@ -118,7 +129,7 @@ export class LastState {
     } catch {}
   }
 
-  /** Opens the file, or a new one if the file cannot be used. */
+  /** Opens the checkpoint file, replacing it with a new one if it is unusable. */
   #openAnyway(): DatabaseSync {
     try {
       return this.#open()
@@ -142,7 +153,7 @@ export class LastState {
     return this.#database
   }
 
-  /** The file, and what SQLite needs to undo an unfinished write. */
+  /** Returns the paths of the checkpoint file and its SQLite rollback journal. */
   #files(): readonly string[] {
     return [this.#path, `${this.#path}-journal`]
   }

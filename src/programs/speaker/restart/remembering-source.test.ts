@@ -30,7 +30,10 @@ const service = (name: string, ip: string): KubeObject => ({
   status: { loadBalancer: { ingress: [{ ip }] } },
 })
 
-/** A clock that is a thousand times as fast: the source waits for seconds, and these tests wait for all of them. */
+/**
+ * A clock that runs a thousand times faster than real time, because the tests wait for the source's multi-second
+ * timers.
+ */
 const FAST: Clock = { ...systemClock, after: (delayMs, fire) => systemClock.after(delayMs / 1000, fire) }
 
 function place(): string {
@@ -39,7 +42,7 @@ function place(): string {
   return join(directory, 'state')
 }
 
-/** An API server that answers nothing before `open` is called. */
+/** Returns a source that delivers nothing until `unblock` is called, like an unresponsive API server. */
 function behindDoor(api: MemoryObjects): { source: ObjectSource; open: () => void } {
   const door = Promise.withResolvers<void>()
   const source = api.open()
@@ -80,7 +83,7 @@ function speak(source: ObjectSource, path: string, around: Around = {}) {
   })
   let stopped: Promise<void> | undefined
   const stop = () => (stopped ??= remembering.stop())
-  cleanUps.push(stop) // its last writes must come before its directory is removed
+  cleanUps.push(stop) // The final writes must precede the removal of the directory.
   const refresh = () => remembering.refresh()
   return { started, stop, known, catalog, refresh, fresh: () => freshCount, log: () => lines.join('') }
 }
@@ -89,7 +92,7 @@ const names = (known: ReadonlyMap<string, unknown>) =>
   [...known.keys()].map((key) => key.split('/')[2] ?? '').toSorted((a, b) => (a < b ? -1 : 1))
 const settled = () => new Promise((resolve) => setTimeout(resolve, 50))
 
-/** Runs a speaker with its API server, and stops it in order. */
+/** Runs a source with a responsive API server and stops it gracefully, leaving a checkpoint. */
 async function live(path: string, ...objects: readonly KubeObject[]): Promise<void> {
   const api = new MemoryObjects()
   api.apply(...objects)
@@ -98,7 +101,7 @@ async function live(path: string, ...objects: readonly KubeObject[]): Promise<vo
   await life.stop()
 }
 
-test('a restart without an API server knows what the process before it knew', async () => {
+test("CheckpointSource restores the previous process's objects if the API server is unavailable", async () => {
   const path = place()
   await live(path, service('a', '192.0.2.1'), service('b', '192.0.2.2'))
   const { source } = behindDoor(new MemoryObjects())
@@ -110,12 +113,12 @@ test('a restart without an API server knows what the process before it knew', as
   assert.equal(fresh(), 0)
 })
 
-test('an annotation and a field that plan/ begins to read need no change here: running, and after a restart', async () => {
+test('CheckpointSource preserves unknown metallb.io annotations and status fields, both live and after a restart', async () => {
   const path = place()
   const { metadata, ...web } = service('web', '192.0.2.1')
   const annotations = { 'metallb.io/made-up': 'x', 'example.com/other': 'y' }
   const status = { ...Object(web['status']), madeUp: 7 }
-  // The Trimmer has an allowlist of fields, so it is the one place that must learn of a new one.
+  // The cache transform has an allowlist of fields, so it is the only code that must be updated for a new field.
   const sent = new Trimmer(SERVICES).trim({ ...web, metadata: { ...metadata, annotations } })
   assert.ok(sent)
   const api: ObjectSource = {
@@ -131,7 +134,7 @@ test('an annotation and a field that plan/ begins to read need no change here: r
   }
 })
 
-test('when the API server answers, its objects replace what was remembered: new, changed and gone ones', async () => {
+test('CheckpointSource applies additions, changes and deletions to the restored objects when the API server responds', async () => {
   const path = place()
   await live(path, service('a', '192.0.2.1'), service('b', '192.0.2.2'))
   const api = new MemoryObjects()
@@ -147,7 +150,7 @@ test('when the API server answers, its objects replace what was remembered: new,
   assert.equal(fresh(), 1)
 })
 
-test('an API server that answers at once is asked alone', async () => {
+test('CheckpointSource ignores the checkpoint if the API server responds immediately', async () => {
   const path = place()
   await live(path, service('old', '192.0.2.1'))
   const api = new MemoryObjects()
@@ -158,7 +161,7 @@ test('an API server that answers at once is asked alone', async () => {
   await stop()
 })
 
-test('news are kept, too, and so are deletions', async () => {
+test('CheckpointSource checkpoints later changes and deletions without a graceful stop', async () => {
   const path = place()
   const api = new MemoryObjects()
   api.apply(service('a', '192.0.2.1'), service('b', '192.0.2.2'))
@@ -167,7 +170,7 @@ test('news are kept, too, and so are deletions', async () => {
   await settled()
   api.apply(service('b', '192.0.2.7'), service('c', '192.0.2.3'))
   api.delete('Service', 'default', 'a')
-  await settled() // killed here, without its last writes
+  await settled() // Simulates a kill at this point, without the final flush.
   const { started, known } = speak(behindDoor(new MemoryObjects()).source, path)
   await started
   assert.deepEqual(names(known), ['b', 'c'])
@@ -175,7 +178,7 @@ test('news are kept, too, and so are deletions', async () => {
   await life.stop()
 })
 
-test('what happened just before an orderly end is kept', async () => {
+test('CheckpointSource flushes pending changes when it stops', async () => {
   const path = place()
   const api = new MemoryObjects()
   api.apply(service('a', '192.0.2.1'))
@@ -189,11 +192,11 @@ test('what happened just before an orderly end is kept', async () => {
 })
 
 const USELESS: [string, (path: string) => void, RegExp][] = [
-  ['there is none', () => {}, /and there is no last known state: nothing is announced until it does/],
-  ['it is damaged', (path) => writeFileSync(path, 'x'.repeat(5000)), /the last known state is unusable \(cannot read /],
+  ['is missing', () => {}, /and there is no last known state: nothing is announced until it does/],
+  ['is corrupt', (path) => writeFileSync(path, 'x'.repeat(5000)), /the last known state is unusable \(cannot read /],
 ]
 for (const [name, write, words] of USELESS) {
-  test(`no API server and no last known state, because ${name}: that is said, and the API server waited for`, async () => {
+  test(`CheckpointSource logs a warning and waits for an unavailable API server if the checkpoint ${name}`, async () => {
     const path = place()
     write(path)
     const api = new MemoryObjects()
@@ -209,7 +212,7 @@ for (const [name, write, words] of USELESS) {
   })
 }
 
-test('an API server that answers and is not done yet is not said to be silent', async () => {
+test('CheckpointSource does not log a slow API server as unavailable', async () => {
   const api = new MemoryObjects()
   const { source, open } = behindDoor(api)
   const { started, log } = speak(source, place())
@@ -219,7 +222,7 @@ test('an API server that answers and is not done yet is not said to be silent', 
   await started
 })
 
-test('a run directory that cannot be written for a while costs a sentence, and no change is lost', async () => {
+test('CheckpointSource logs a warning and loses no change while the run directory is temporarily unwritable', async () => {
   const path = place()
   writeFileSync(path, '')
   const api = new MemoryObjects()
@@ -268,7 +271,7 @@ test('CheckpointHealth names a namespace that exceeds its quota', async () => {
   for (const text of [messages.join(), log()]) assert.match(text, /namespace default exceed 12 MiB/)
 })
 
-test('RememberingSource stores the deletion of a Service at once, and other changes within a second', async () => {
+test('CheckpointSource writes a Service deletion immediately and other changes within a second', async () => {
   const waits: number[] = []
   const clock: Clock = {
     ...FAST,
@@ -289,7 +292,7 @@ test('RememberingSource stores the deletion of a Service at once, and other chan
   await stop()
 })
 
-test('with 20,000 changes that cannot be written the speaker gives the file up, and says so once', async () => {
+test('CheckpointSource abandons the checkpoint and logs once after more than 20,000 unwritable changes', async () => {
   const path = place()
   writeFileSync(path, '')
   const api = new MemoryObjects()
@@ -307,7 +310,7 @@ for (const [isAway, mostMs] of [
   [false, 5000],
   [true, 500],
 ] as const) {
-  test(`all is to be read anew, and the API server ${isAway ? 'was away before' : 'hangs'}: that waits ${mostMs} ms`, async () => {
+  test(`CheckpointSource.refresh waits at most ${mostMs} ms if the API server ${isAway ? 'is known to be unavailable' : 'hangs'}`, async () => {
     const waits: number[] = []
     const clock: Clock = {
       ...FAST,
@@ -328,14 +331,14 @@ for (const [isAway, mostMs] of [
 const peer = (spec: object): KubeObject => ({ ...service('peer', ''), kind: 'BGPPeer', spec })
 const secret: KubeObject = { ...service('secret', ''), kind: 'Secret', data: { password: 'c2VjcmV0' } }
 const ON_DISK: [string, KubeObject, boolean][] = [
-  ['a peer without a password', peer({ myASN: 1 }), true],
-  ['a peer with an empty password', peer({ password: '', passwordSecret: {} }), true],
-  ['a peer with its password', peer({ password: 'secret' }), false],
-  ['a peer with a Secret’s name', peer({ passwordSecret: { name: 's' } }), false],
+  ['a BGPPeer without a password', peer({ myASN: 1 }), true],
+  ['a BGPPeer with an empty password', peer({ password: '', passwordSecret: {} }), true],
+  ['a BGPPeer with an inline password', peer({ password: 'secret' }), false],
+  ['a BGPPeer with a passwordSecret', peer({ passwordSecret: { name: 's' } }), false],
   ['a Secret', secret, false],
 ]
 for (const [name, object, isStored] of ON_DISK) {
-  test(`${name} is stored in memory, and ${isStored ? 'also' : 'not'} on a disk`, async () => {
+  test(`the checkpoint stores ${name} on a memory-backed volume and ${isStored ? 'also' : 'not'} on disk`, async () => {
     for (const storesSecrets of [true, false]) {
       const path = place()
       const source: ObjectSource = {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A source that outlives its API server. It stores what it delivers in the run directory. If the API server does not
- * answer after a restart, it delivers the stored objects, until the first fresh objects replace all of them.
+ * An object source that lets the speaker restart during an API server outage. It checkpoints the objects that it
+ * delivers in the run directory. If the API server does not respond after a restart, it delivers the checkpointed
+ * objects until the first list from the API server replaces them.
  */
 import { type Clock, type Timer, within } from '../../../lib/clock.ts'
 import { Fault } from '../../../lib/fault.ts'
@@ -20,51 +21,61 @@ import { keptBySpeaker } from '../../../model/service.ts'
 import { describeOmitted } from './checkpoint-quota.ts'
 import type { LastState } from './last-state.ts'
 
-/** If the API server answers within this time, the speaker need not announce what may be old. */
+/** Time to wait for the API server at startup before falling back to the possibly stale checkpoint. */
 const GRACE_MS = 1000
-/** The longest wait for the latest changes. */
+/** Maximum time that `refresh` waits for the latest changes from the API server. */
 const REFRESH_MS = 5000
-/** The same for an API server that was away: long enough to see whether it answers again. */
+/**
+ * Maximum time that `refresh` waits for an API server that was unavailable, just long enough to detect that it is back.
+ */
 const AWAY_REFRESH_MS = 500
-/** Changes are written together after this time, the latest of each object. */
+/** Delay for batching checkpoint writes. Only the latest change of each object is written. */
 const WRITE_MS = 1000
-/** The next attempt after a write that failed, for example on a full disk. */
+/** Delay before retrying a failed checkpoint write, for example on a full disk. */
 const RETRY_MS = 30_000
-/** With more changes than this, each an object in memory, the speaker gives the file up. */
+/**
+ * Maximum number of unwritten changes, each of which holds an object in memory. Above it the speaker abandons the
+ * checkpoint.
+ */
 const MOST_WAITING = 20_000
 
 export type RememberingOptions = Readonly<{
-  /** Null: there is no place for the file. */
+  /** The checkpoint file, or null if there is no directory for it. */
   lastState: LastState | null
-  /** Whether the file may contain passwords and keys, because it is in memory. */
+  /** Whether the file may contain passwords and keys, which is the case on a memory-backed file system. */
   storesSecrets: boolean
-  /** Whether Services keep their ports, which only the search for connections needs. */
+  /** Whether cached Services keep their ports, which only connection forwarding needs. */
   keepsPorts?: boolean
   clock: Clock
   log: Log
-  /** Whether the API server is away, as far as is known. */
+  /** Returns whether the API server is known to be unavailable. */
   isAway(): boolean
-  /** The source itself has answered, and the stored objects are no longer in use. */
+  /**
+   * Called when the underlying source has delivered its first objects and the checkpointed ones are no longer in use.
+   */
   onFresh(): void
   /** Called after each write with its error, or with null and the namespaces that exceed their quota if it succeeded. */
   onWrite?(error: string | null, omitted?: ReadonlySet<string>): void
 }>
 
-/** Delivers what `source` delivers. `start` resolves with the first objects, fresh or stored. */
+/**
+ * Wraps an object source with an on-disk checkpoint. `start` resolves once the first objects are delivered, from the
+ * API server or from the checkpoint.
+ */
 export class RememberingSource implements ObjectSource {
   readonly #source: ObjectSource
   readonly #options: RememberingOptions
-  /** Null if nothing can be stored. */
+  /** The checkpoint file, or null if checkpointing is disabled. */
   #lastState: LastState | null
-  /** Changes that are not stored yet, the latest of each object. */
+  /** The latest unwritten change of each object, by object key. */
   #waiting = new Map<string, ObjectEvent>()
   #timer: Timer | undefined
-  /** Whether the last write failed. The next one then waits for RETRY_MS, whatever changes. */
+  /** Whether the last write failed. The next write then waits for RETRY_DELAY_MS regardless of new changes. */
   #isFailing = false
   #writing: Promise<void> = Promise.resolve()
   #fresh = false
   #stopped = false
-  /** The end of each stored object that was delivered, in case the API server does not know the object any more. */
+  /** A deletion event for each restored object, delivered if the API server no longer has that object. */
   #ends = new Map<string, ObjectEvent>()
 
   constructor(source: ObjectSource, options: RememberingOptions) {
@@ -87,7 +98,10 @@ export class RememberingSource implements ObjectSource {
     supervise('the first objects of the API server', started)
   }
 
-  /** Gives the API server time to answer, but hardly any if it is away, since this node is silent meanwhile. */
+  /**
+   * Waits for the latest changes from the API server. The wait is short if it is unavailable, because this node
+   * announces nothing meanwhile.
+   */
   async refresh(): Promise<void> {
     if (!this.#fresh) return
     const refreshed = this.#source.refresh()
@@ -100,7 +114,7 @@ export class RememberingSource implements ObjectSource {
     return this.#source.locate(problem)
   }
 
-  /** Writes the changes that are still waiting. */
+  /** Stops the underlying source and flushes the pending changes to the checkpoint. */
   async stop(): Promise<void> {
     this.#stopped = true
     await this.#source.stop()
@@ -111,7 +125,7 @@ export class RememberingSource implements ObjectSource {
   }
 
   #take(events: readonly ObjectEvent[], listener: ObjectListener): void {
-    // A speaker that is killed before it has stored a deletion would announce that Service again.
+    // Write deletions immediately: a speaker killed before storing one would announce the deleted Service again.
     const isUrgent = this.#ends.size > 0 || events.some(isServiceDeletion)
     if (this.#fresh) listener.onEvents(events)
     else {
@@ -139,7 +153,7 @@ export class RememberingSource implements ObjectSource {
     })
   }
 
-  /** Stored objects that are not among the first fresh ones were deleted meanwhile. */
+  /** Returns deletion events for the restored objects that are missing from the API server's first list. */
   #endsWithout(fresh: readonly ObjectEvent[]): readonly ObjectEvent[] {
     const ends = this.#ends
     if (ends.size > 0) this.#options.log.info('the API server answers; its objects replace the last known state')
@@ -148,7 +162,7 @@ export class RememberingSource implements ObjectSource {
     return [...ends.values()]
   }
 
-  /** Delivers the stored objects. Returns false if there are none, and logs why. */
+  /** Delivers the checkpointed objects to the listener. Returns false and logs the reason if there are none. */
   #remember(listener: ObjectListener): boolean {
     const { log, clock, isAway } = this.#options
     const [lack, end] = isAway()
@@ -194,7 +208,7 @@ export class RememberingSource implements ObjectSource {
     }
   }
 
-  /** Holds changes that could not be written for the next attempt. */
+  /** Requeues the changes of a failed write for a retry, or abandons the checkpoint if too many are pending. */
   #keep(events: ReadonlyMap<string, ObjectEvent>, error: string): void {
     const { log } = this.#options
     const fields = { code: 'checkpointFailed', error }
@@ -217,17 +231,20 @@ function isServiceDeletion({ type, object }: ObjectEvent): boolean {
   return type === 'deleted' && object.kind === 'Service'
 }
 
-/** Every node has every Service of the cluster, in memory and in the file. */
+/**
+ * Strips the Service fields that the speaker does not need, because every node holds every Service in memory and in the
+ * checkpoint.
+ */
 function trimmed({ type, object }: ObjectEvent, { keepsPorts }: RememberingOptions): ObjectEvent {
   return { type, object: object.kind === 'Service' ? keptBySpeaker(object, { keepsPorts }) : object }
 }
 
-/** Enough to report that the object is gone. */
+/** Returns a copy of the object with only the fields needed for a deletion event. */
 function stub({ apiVersion, kind, metadata: { name, namespace } }: KubeObject): KubeObject {
   return { apiVersion, kind, metadata: { name, namespace, labels: {}, annotations: {} } }
 }
 
-/** Whether this is a Secret, or a BGPPeer that cannot be configured without one. */
+/** Returns whether the object is a Secret, or a BGPPeer that cannot be configured without a password. */
 function needsSecret({ kind, spec }: KubeObject): boolean {
   const { password, passwordSecret } = fieldsOf(spec)
   return kind === 'Secret' || (kind === 'BGPPeer' && Boolean(password || fieldsOf(passwordSecret)['name']))

@@ -27,7 +27,7 @@ const dual = (ip: string, other: string) => ({ phase: 'Running', podIP: ip, podI
 
 type Answer = readonly unknown[] | KubeFaultCode | 'hangs' | 'is cut'
 
-/** An API server that answers lists of Pods in turn; the last answer repeats. */
+/** A fake API server that serves the given Pod list responses in order, and then repeats the last one. */
 class Pods implements KubeApi {
   readonly asked: KubeRequest[] = []
   readonly #answers: Answer[]
@@ -37,7 +37,7 @@ class Pods implements KubeApi {
   }
 
   request(): Promise<never> {
-    return assert.fail('lists are streamed')
+    return assert.fail('list requests must use stream()')
   }
 
   async *stream(request: KubeRequest): AsyncGenerator<Buffer> {
@@ -76,21 +76,31 @@ const RUNNING = [
 ]
 
 const LISTS: readonly [string, readonly unknown[], typeof OWN, readonly string[]][] = [
-  ['all but ourselves', RUNNING, OWN, ['192.0.2.2 7946', '192.0.2.3 7946']],
-  ['ours under another name', RUNNING, { ...OWN, node: 'other' }, ['192.0.2.2 7946', '192.0.2.3 7946']],
-  ['nobody', [], OWN, []],
-  ['those of our family', RUNNING, { ...OWN, address: '2001:db8::1' }, ['2001:db8::2 7946', '2001:db8::3 7946']],
+  ['returns all Pods except the local one', RUNNING, OWN, ['192.0.2.2 7946', '192.0.2.3 7946']],
   [
-    'none that has ended',
+    'excludes the local address under another node name',
+    RUNNING,
+    { ...OWN, node: 'other' },
+    ['192.0.2.2 7946', '192.0.2.3 7946'],
+  ],
+  ['nobody', [], OWN, []],
+  [
+    'returns only addresses of the local IP family',
+    RUNNING,
+    { ...OWN, address: '2001:db8::1' },
+    ['2001:db8::2 7946', '2001:db8::3 7946'],
+  ],
+  [
+    'skips terminated Pods',
     [pod('node-2', { phase: 'Failed', podIP: '192.0.2.2' }), pod('node-3', { phase: 'Succeeded', podIP: '192.0.2.3' })],
     OWN,
     [],
   ],
-  ['one without address by its Node', [pod('node-3', { phase: 'Pending' })], OWN, ['192.0.2.3 7946']],
-  ['one of a Node that is not known, not at all', [pod('node-9', { phase: 'Pending' })], OWN, []],
-  ['one of two Pods at one address', [RUNNING[1], RUNNING[1]], OWN, ['192.0.2.2 7946']],
+  ['uses the Node address for a Pod without an IP', [pod('node-3', { phase: 'Pending' })], OWN, ['192.0.2.3 7946']],
+  ['skips a Pod without an IP on an unknown Node', [pod('node-9', { phase: 'Pending' })], OWN, []],
+  ['deduplicates Pods with the same address', [RUNNING[1], RUNNING[1]], OWN, ['192.0.2.2 7946']],
   [
-    'what can be read of it',
+    'tolerates malformed Pods',
     [
       'x',
       null,
@@ -103,14 +113,14 @@ const LISTS: readonly [string, readonly unknown[], typeof OWN, readonly string[]
   ],
 ]
 for (const [name, items, own, expected] of LISTS) {
-  test(`Pods: ${name}`, async () => {
+  test(`speaker Pod discovery: ${name}`, async () => {
     const { discovery, lines } = discover([items], own)
     assert.deepEqual(await found(discovery), expected)
     assert.deepEqual(lines, [])
   })
 }
 
-test('Pods are asked for by label in our namespace, at first and then every five minutes', async () => {
+test('SpeakerPodDiscovery lists Pods by label in its namespace on first use and then every five minutes', async () => {
   const { api, clock, discovery } = discover([RUNNING, RUNNING.slice(0, 2)])
   await Promise.all([discovery.peers(), discovery.peers()])
   const [request] = api.asked
@@ -138,7 +148,7 @@ const FAILURES: readonly [KubeFaultCode | 'is cut', readonly string[]][] = [
   ['aborted', []],
 ]
 for (const [code, expected] of FAILURES) {
-  test(`the Nodes where the answer of the API server is: ${code}; asked again after ten seconds, and said once`, async () => {
+  test(`SpeakerPodDiscovery falls back to the Nodes, retries after 10 s and logs at most once (list error: ${code})`, async () => {
     const { api, clock, lines, discovery } = discover([code])
     assert.deepEqual(await found(discovery), ALL_NODES)
     await clock.advance(9999)
@@ -151,7 +161,7 @@ for (const [code, expected] of FAILURES) {
   })
 }
 
-test('after a success, those known before count while the API server is away, and what comes back is said', async () => {
+test('SpeakerPodDiscovery keeps the last Pod list while the API server is unavailable, and logs the recovery', async () => {
   const { clock, lines, discovery } = discover([RUNNING.slice(0, 2), 'unavailable', 'timeout', RUNNING])
   assert.deepEqual(await found(discovery), ['192.0.2.2 7946'])
   await clock.advance(5 * MINUTE_MS)
@@ -164,7 +174,7 @@ test('after a success, those known before count while the API server is away, an
   assert.deepEqual(lines, [line, line, 'the Pods of the speakers can be listed again'])
 })
 
-test('nobody waits longer than a second for an API server that hangs, and it is not asked twice', async () => {
+test('SpeakerPodDiscovery waits at most one second for a hanging API server and sends no second request', async () => {
   const { api, clock, discovery } = discover(['hangs'])
   let peers: readonly string[] | undefined
   const asked = found(discovery).then((all) => (peers = all))
@@ -180,12 +190,16 @@ test('nobody waits longer than a second for an API server that hangs, and it is 
 })
 
 const BY_NODES: readonly [string, typeof OWN, readonly string[]][] = [
-  ['all but our own', OWN, ALL_NODES],
-  ['our own address under another name does not count', { ...OWN, node: 'other' }, ALL_NODES],
-  ['of the family that we have', { ...OWN, address: '2001:db8::1' }, ['2001:db8::2 7946', '2001:db8::3 7946']],
+  ['returns all Nodes except the local one', OWN, ALL_NODES],
+  ['excludes the local address under another node name', { ...OWN, node: 'other' }, ALL_NODES],
+  [
+    'returns only addresses of the local IP family',
+    { ...OWN, address: '2001:db8::1' },
+    ['2001:db8::2 7946', '2001:db8::3 7946'],
+  ],
 ]
 for (const [name, own, expected] of BY_NODES) {
-  test(`Nodes: ${name}`, async () => {
+  test(`speaker discovery from Nodes ${name}`, async () => {
     assert.deepEqual(await found(nodeDiscovery({ nodes: () => NODES, port: 7946, own })), expected)
   })
 }

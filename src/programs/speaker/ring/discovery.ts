@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds other speakers for the member list, by their Pods or by the Nodes. */
+/** Discovers the peer speakers to join in the memberlist, from their Pods or from the Nodes. */
 import { type KubeApi, KubeFault } from '../../../kube/api.ts'
 import { listAll } from '../../../kube/list.ts'
 import { PODS, pathOf } from '../../../kube/resource.ts'
@@ -13,16 +13,18 @@ import { listAt, textAt } from '../../../lib/unchecked.ts'
 import type { Node } from '../../../model/node.ts'
 
 export type Discovery = Readonly<{
-  /** All other speakers that are known. Never rejects, and answers within about a second. */
+  /**
+   * Returns the memberlist addresses of all known peer speakers. It never rejects, and resolves within about a second.
+   */
   peers(): Promise<readonly SocketAddress[]>
 }>
 
 export type DiscoveryPlace = Readonly<{
-  /** The Nodes that are known now. */
+  /** Returns the currently known Nodes. */
   nodes(): Iterable<Pick<Node, 'name' | 'addresses'>>
-  /** Port of the member list, the same on all nodes. */
+  /** The memberlist port, which is the same on all nodes. */
   port: number
-  /** Our Node, and our own address in the member list. The other addresses are of the same family. */
+  /** The local node's name and memberlist address. Only peer addresses of the same IP family are returned. */
   own: Readonly<{ node: string; address: string }>
 }>
 
@@ -30,30 +32,30 @@ export type PodDiscoveryOptions = DiscoveryPlace &
   Readonly<{
     api: KubeApi
     namespace: string
-    /** The selector of --ml-labels. */
+    /** Label selector for speaker Pods, from --ml-labels. */
     labels: string
     clock: Clock
     log: Log
   }>
 
-/** What is kept of a Pod or Node. There may be a thousand of them. */
+/** The node name and addresses of a Pod or Node. Nothing else is cached, because there may be a thousand of them. */
 type Place = Readonly<{ node: string; addresses: readonly Ip[] }>
 
-/** As in MetalLB. A speaker that starts later finds us. */
+/** Interval between Pod lists, as in MetalLB. A speaker that starts in between finds this one by itself. */
 const RELIST_MS = 5 * 60_000
-/** After a failure: the caller may be in a hurry, and the API server may be in trouble. */
+/** Delay before listing again after a failure. Callers may retry quickly, and the API server may be overloaded. */
 const RETRY_MS = 10_000
-/** A speaker that starts does not wait longer for the API server: the Nodes are enough for a start. */
+/** Maximum time for which a starting speaker waits for the Pod list. The Node addresses are enough to start with. */
 const PATIENCE_MS = 1000
 
-/** Uses the InternalIP addresses of the Nodes, since each may run a speaker. */
+/** Creates a discovery that returns the InternalIP addresses of the Nodes, since each of them may run a speaker. */
 export function nodeDiscovery({ nodes, port, own }: DiscoveryPlace): Discovery {
   return { peers: () => Promise.resolve(peersAt(placesOf(nodes()), port, own)) }
 }
 
 /**
- * Uses the speakers' Pods, which it lists at the first call and every 5 minutes. If they cannot be listed, it uses
- * those that were known before, or else the Nodes.
+ * Discovers peer speakers by listing their Pods, on first use and then every 5 minutes. If the list fails, it falls
+ * back to the previously listed Pods, or else to the Nodes.
  */
 export class PodDiscovery implements Discovery {
   readonly #options: PodDiscoveryOptions
@@ -61,7 +63,7 @@ export class PodDiscovery implements Discovery {
   #pods: readonly Place[] | null = null
   #askAtMs = Number.NEGATIVE_INFINITY
   #asking: Promise<void> | null = null
-  /** Code of the last failure, which is logged once; '' after a success. */
+  /** Code of the last error, so that each error is logged once. It is '' after a success. */
   #failure = ''
 
   constructor(options: PodDiscoveryOptions) {
@@ -97,7 +99,7 @@ export class PodDiscovery implements Discovery {
     await listAll({
       api,
       slices: this.#slices,
-      signal: new AbortController().signal, // the client aborts the request when it is closed
+      signal: new AbortController().signal, // The client aborts the request when it is closed.
       path: pathOf(PODS, { namespace }),
       query: { labelSelector: labels },
       take(pod) {
@@ -118,7 +120,7 @@ export class PodDiscovery implements Discovery {
   }
 }
 
-/** Empty for a Pod that has ended. */
+/** Returns the node name and IP addresses of a Pod as a single entry, or no entry if the Pod has terminated. */
 function placeOf(pod: unknown): Place[] {
   if (['Failed', 'Succeeded'].includes(textAt(pod, 'status', 'phase'))) return []
   const texts = [textAt(pod, 'status', 'podIP'), ...listAt(pod, 'status', 'podIPs').map((one) => textAt(one, 'ip'))]
@@ -131,13 +133,16 @@ function placesOf(nodes: KnownNodes): Place[] {
   return Array.from(nodes, ({ name, addresses }) => ({ node: name, addresses }))
 }
 
-/** Adds the addresses of its Node to each Pod, since a Pod may have no address yet, or none of our family. */
+/** Appends its Node's addresses to each Pod, because a Pod may have no address yet, or none of the local IP family. */
 function withNodes(pods: readonly Place[], nodes: KnownNodes): readonly Place[] {
   const known = new Map(Array.from(nodes, ({ name, addresses }) => [name, addresses]))
   return pods.map(({ node, addresses }) => ({ node, addresses: [...addresses, ...(known.get(node) ?? [])] }))
 }
 
-/** Each address once, without our own, whichever Node or Pod claims it. */
+/**
+ * Returns one socket address per peer in the local IP family, without duplicates. The local address is excluded,
+ * whichever Node or Pod has it.
+ */
 function peersAt(places: readonly Place[], port: number, own: DiscoveryPlace['own']): readonly SocketAddress[] {
   const family = own.address.includes(':') ? 'ipv6' : 'ipv4'
   const others = new Set<string>()

@@ -1,17 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Drains this node on Layer 2, and takes its addresses back, without a moment in which nobody answers. Between the two
- * states there is always the same step: the others think that this node is drained, and it still answers, or answers
- * again. So they have begun before it stops, and it has begun before they stop.
+ * Drains and undrains this node on Layer 2 using make-before-break, so that some node always replies to ARP/NDP. Both
+ * directions pass through the same handover step, in which peers see this node as drained while it replies. On a drain
+ * the peers therefore start before it stops, and on an undrain it starts before they stop.
  */
 import type { Clock, Timer } from '../../../lib/clock.ts'
 
-/** `drained`: what the others are told. `isHandingOver`: this node answers all the same. */
+/**
+ * One step of a Layer 2 drain. `drained` is the state published to peers. `isHandingOver` means that this node replies
+ * to ARP/NDP regardless.
+ */
 export type DrainStep = Readonly<{ drained: boolean; isHandingOver: boolean }>
 
-/** Enough for news to reach a thousand speakers, and for one of them to take over thousands of Services. */
+/**
+ * Duration of the handover step. It is long enough for gossip to reach a thousand speakers, and for one of them to take
+ * over thousands of Services.
+ */
 const HANDOVER_MS = 3000
 
+/** Emits the steps of a make-before-break drain or undrain of this node's Layer 2 addresses. */
 export class DrainSteps {
   readonly #clock: Clock
   readonly #onStep: (step: DrainStep) => void
@@ -23,7 +30,10 @@ export class DrainSteps {
     this.#onStep = onStep
   }
 
-  /** `hasBegun`: this node announces already, so there is something to hand over. */
+  /**
+   * Starts a drain or an undrain. The handover step is skipped unless `isAnnouncing` is set, because there is nothing
+   * to hand over.
+   */
   set(isDrained: boolean, { hasBegun }: Readonly<{ hasBegun: boolean }>): void {
     if (isDrained === this.#isDrained) return
     this.#isDrained = isDrained

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Says to the ring when this node has come back and waits, so that its addresses are not interrupted a second time
- * (--l2-failback). A node that comes back takes the next turn after all that it has heard of. While it waits, it answers
- * only where no node with an earlier turn can. The wait ends after a time, or when somebody settles the node.
+ * Implements non-preemptive failback (--l2-failback), so that a returning node does not interrupt its addresses a
+ * second time. A returning node publishes an epoch higher than any that it has seen and enters hold-down. During
+ * hold-down it announces only the addresses that no node with an earlier epoch can announce. Hold-down ends after a
+ * delay, or when an operator requests the failback.
  */
 
 import type { Finding } from '../../../advice/finding.ts'
@@ -12,10 +13,10 @@ import type { Planned } from '../planned.ts'
 import type { Ring } from './ring.ts'
 import { decodeMetadata } from './ring-metadata.ts'
 
-/** In milliseconds; 0: a node that comes back takes its addresses at once. */
+/** Failback delay in milliseconds, or `manual`. With 0, a returning node takes its addresses back immediately. */
 export type FailbackTime = number | 'manual'
 
-/** Another live member. `seniority` is absent if its speaker runs without --l2-failback. */
+/** A live peer speaker. Its failback state is absent if it runs without --l2-failback. */
 type Fellow = Readonly<{ announces: boolean; seniority?: Seniority }>
 
 type FailbackOptions = Readonly<{
@@ -26,10 +27,13 @@ type FailbackOptions = Readonly<{
   say(seniority: Seniority): void
 }>
 
-/** What fits into the metadata. */
+/** Highest failback epoch that fits into the memberlist metadata (32 bits). */
 const LAST_TURN = 0xffff_ffff
 
-/** Lets the node wait after each return to this ring. Null for `failback` 0. */
+/**
+ * Creates the controller that puts this node into hold-down each time it rejoins the memberlist. Returns null if the
+ * failback delay is 0.
+ */
 export function openFailback(ring: Ring, options: Omit<FailbackOptions, 'fellows' | 'say'>): Failback | null {
   if (options.failback === 0) return null
   const fellows = () => ring.others().map(({ meta }): Fellow => decodeMetadata(meta) ?? { announces: true })
@@ -38,20 +42,21 @@ export function openFailback(ring: Ring, options: Omit<FailbackOptions, 'fellows
   return failback
 }
 
+/** Maintains this node's failback epoch and hold-down, and publishes them in its memberlist metadata. */
 export class Failback {
   readonly #options: FailbackOptions
   #seniority: Seniority = { turn: 0, waits: true }
   #latestTurn = 0
   #hasBegun = false
   #isAlone = true
-  /** Another node answers for an address, or did at the first plan. */
+  /** Whether a plan has assigned an address to another node. */
   #othersAnswer = false
-  /** The last value of the annotation metallb.io/settle; undefined before our Node is known. */
+  /** Last value of the annotation metallb.io/settle, or undefined until the local Node is known. */
   #order: string | null | undefined
   #timer: Timer | undefined
   #listener: (findings: readonly Finding[]) => void = () => {}
   #isTold = false
-  /** The process has had a pause, and asks the others what has happened meanwhile. */
+  /** Number of memberlist resyncs in progress after a process pause. */
   #resuming = 0
 
   constructor(options: FailbackOptions) {
@@ -59,58 +64,62 @@ export class Failback {
     options.say(this.#seniority)
   }
 
-  /** The listener gets the finding `nodeWaits`, or none when the wait is over. */
+  /** Sets the listener that receives the `nodeWaits` finding when hold-down begins, and an empty list when it ends. */
   onFindings(listener: (findings: readonly Finding[]) => void): void {
     this.#listener = listener
   }
 
-  /** Call this when the members, or what they tell, have changed. */
+  /** Updates the failback state. Call it when the members or their metadata have changed. */
   membersChanged(): void {
     const active = this.#options.fellows().filter(({ announces }) => announces)
     for (const { seniority } of active) this.#latestTurn = Math.max(this.#latestTurn, seniority?.turn ?? 0)
     const wasAlone = this.#isAlone
     this.#isAlone = active.length === 0
-    // A node that has lost all others may be the one that is cut off. If they were dead, they return with a later turn.
+    // A node that has lost all peers may be the partitioned one. If the peers really were dead, they return with a
+    // later epoch.
     if (!this.#hasBegun || (this.#isAlone && !wasAlone)) this.#comesBack()
     else this.#set(this.#seniority)
   }
 
-  /** Takes a Service after it was planned. */
+  /** Records whether a Service's plan leaves its address to a higher-ranked node. */
   planned({ l2 }: Pick<Planned, 'l2'>): void {
     if (l2?.announce === false && l2.ahead !== undefined) this.#othersAnswer = true
   }
 
-  /** Takes the exchange with the ring that follows a pause of this process, and resolves with it. */
+  /** Tracks the memberlist resync that follows a process pause, and resolves when it completes. */
   async resumes(exchange: Promise<void>): Promise<void> {
     this.#resuming++
     await exchange.finally(() => this.#resuming--)
   }
 
-  /** Others had declared this node dead. Without a pause, they may be the ones that were cut off. */
+  /**
+   * Handles a refuted `dead` message about this node. Hold-down begins only after a process pause, because otherwise
+   * the peers may have been the partitioned side.
+   */
   refuted(): void {
     if (this.#resuming > 0) this.#comesBack()
   }
 
-  /** The memberlist's link was down for so long that others have marked this node dead. */
+  /** Begins hold-down after the memberlist's link was down long enough for peers to declare this node dead. */
   returnAfterOutage(): void {
     this.#comesBack()
   }
 
-  /** The first plan is made. A node that holds nothing back has nothing to wait for, as in a new cluster. */
+  /** Marks the first plan as complete. Hold-down ends at once if no other node owns an address, as in a new cluster. */
   begins(): void {
     this.#hasBegun = true
     const counts = this.#options.fellows().every(({ seniority }) => seniority !== undefined)
     this.#set({ ...this.#seniority, waits: counts && this.#othersAnswer })
   }
 
-  /** Others have taken this node's addresses, or may take them. */
+  /** Advances the epoch and begins hold-down, because peers have taken over this node's addresses or may do so. */
   #comesBack(): void {
     this.#stopTimer()
     const turn = Math.max(this.#latestTurn, this.#hasBegun ? this.#seniority.turn : 0) + 1
     this.#set({ turn: Math.min(turn, LAST_TURN), waits: true })
   }
 
-  /** Takes the annotation metallb.io/settle of our Node. Each new value ends the wait. */
+  /** Handles the current value of the local Node's metallb.io/settle annotation. Each new value ends the hold-down. */
   ordered(order: string | null): void {
     const isNew = this.#order !== undefined && order !== null && order !== this.#order
     this.#order = order

@@ -8,21 +8,26 @@ import type { Ip } from '../../../lib/ip.ts'
 import { ipBytes, readIp } from '../../../lib/ip-bytes.ts'
 
 export type ForwardingMetadata = Readonly<{
-  /** The addresses of the node on other interfaces than that of its InternalIP. */
+  /** The node's addresses on interfaces other than the one with its InternalIP. */
   addresses: readonly Ip[]
-  /** The interface of its IPv4 InternalIP has a strict reverse-path filter. */
+  /** Whether the interface with the node's IPv4 InternalIP uses strict reverse-path filtering. */
   isStrict: boolean
 }>
 
-/** Enough for 19 IPv4 addresses, or for 4 dual-stack interfaces. */
+/**
+ * Maximum size of the connection forwarding metadata in bytes. It fits 19 IPv4 addresses or 4 dual-stack interfaces.
+ */
 export const MAX_FORWARDING_BYTES = 96
 
-/** Returns the flags and each address as items of their own, so that the last addresses can be left out. */
+/**
+ * Encodes connection forwarding metadata. The flags and each address are separate byte arrays, so that the caller can
+ * drop trailing addresses that do not fit.
+ */
 export function encodeForwardingMetadata({ addresses, isStrict }: ForwardingMetadata): number[][] {
   return [[Number(isStrict)], ...addresses.map(ipBytes).map((bytes) => [bytes.length, ...bytes])]
 }
 
-/** Ends at the first address that is cut off or has an impossible length. */
+/** Decodes connection forwarding metadata, stopping at the first address that is truncated or has an invalid length. */
 export function decodeForwardingMetadata(bytes: Uint8Array): ForwardingMetadata {
   const addresses: Ip[] = []
   for (let at = 1; at < Math.min(bytes.length, MAX_FORWARDING_BYTES); ) {

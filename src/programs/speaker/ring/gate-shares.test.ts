@@ -5,14 +5,22 @@ import type { GateKey } from '../../../plan/gate.ts'
 import { GateShares } from './gate-shares.ts'
 
 const CASES: [string, Readonly<Record<string, readonly GateKey[]>>, readonly GateKey[]][] = [
-  ['nobody asks', {}, []],
-  ['one namespace, by ports', { a: ['100/', '80/healthz', '80/'] }, ['80/', '80/healthz', '100/']],
-  ['one that asks for more', { a: ['10/', '11/', '12/', '13/'], b: ['80/'] }, ['10/', '80/', '11/', '12/', '13/']],
-  ['the order of namespaces does not matter', { b: ['80/'], a: ['11/', '10/'] }, ['10/', '80/', '11/']],
-  ['what several ask for comes once', { a: ['80/', '81/'], b: ['10/', '80/'] }, ['80/', '10/', '81/']],
+  ['yields nothing without requests', {}, []],
+  ['orders the checks of one namespace by port', { a: ['100/', '80/healthz', '80/'] }, ['80/', '80/healthz', '100/']],
+  [
+    'interleaves a large namespace with a small one',
+    { a: ['10/', '11/', '12/', '13/'], b: ['80/'] },
+    ['10/', '80/', '11/', '12/', '13/'],
+  ],
+  ['ignores the order in which namespaces were added', { b: ['80/'], a: ['11/', '10/'] }, ['10/', '80/', '11/']],
+  [
+    'yields a check that several namespaces request once',
+    { a: ['80/', '81/'], b: ['10/', '80/'] },
+    ['80/', '10/', '81/'],
+  ],
 ]
 for (const [name, asked, expected] of CASES) {
-  test(`gates in turns: ${name}`, () => {
+  test(`HealthCheckQuota.listRoundRobin ${name}`, () => {
     const shares = new GateShares()
     for (const [namespace, gates] of Object.entries(asked)) {
       for (const gate of gates) for (const service of ['web', 'dns']) shares.add(gate, `${namespace}/${service}`)
@@ -22,7 +30,7 @@ for (const [name, asked, expected] of CASES) {
   })
 }
 
-test('a gate is asked for until the last Service of the last namespace does not', () => {
+test('HealthCheckQuota keeps a health check until its last Service in any namespace is removed', () => {
   const shares = new GateShares()
   const services = ['a/web', 'a/dns', 'b/web']
   for (const service of [...services, 'a/web']) shares.add('80/', service)

@@ -3,14 +3,14 @@ import { entryAt, insert, remove, sizeOf, type Tree } from '../../../ipam/sorted
 import type { GateKey } from '../../../plan/gate.ts'
 import { numberOf } from './gate-states.ts'
 
-/** Records which Services ask for which health gates, and orders the gates fairly for all namespaces. */
+/** Records which Services request which health checks, and orders the checks fairly across namespaces. */
 export class GateShares {
-  /** Gate → namespace → its Services that ask for the gate. */
+  /** Keys of the requesting Services, by health check and then by namespace. */
   readonly #askers = new Map<GateKey, Map<string, Set<string>>>()
-  /** Namespace → its gates, by number. */
+  /** The health checks of each namespace, ordered by their numeric ID. */
   readonly #gates = new Map<string, Tree<GateKey>>()
 
-  /** Number of gates that are asked for. */
+  /** Number of distinct health checks that Services request. */
   get size(): number {
     return this.#askers.size
   }
@@ -27,7 +27,7 @@ export class GateShares {
     for (const services of this.#askers.get(gate)?.values() ?? []) yield* services
   }
 
-  /** `service` is its key, `namespace/name`. */
+  /** Records that a Service, given as `namespace/name`, requests a health check. */
   add(gate: GateKey, service: string): void {
     const namespace = namespaceOf(service)
     const askers = this.#askers.get(gate) ?? new Map<string, Set<string>>()
@@ -49,9 +49,9 @@ export class GateShares {
   }
 
   /**
-   * Yields each gate once, in turns: the first of each namespace, then the second of each, and so on. If there is room
-   * for a part of them only, no namespace gets less because another one asks for more. The order depends only on what
-   * is asked for, so it is the same on all nodes.
+   * Yields each health check once, round-robin across namespaces: the first check of each namespace, then the second,
+   * and so on. If only a prefix of the list can be used, no namespace loses its share because another requests more.
+   * The order depends only on the requests, so it is identical on all nodes.
    */
   *inTurns(): Generator<GateKey> {
     const taken = new Set<GateKey>()

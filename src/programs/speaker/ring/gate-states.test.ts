@@ -9,7 +9,7 @@ import { GATE_BYTES } from './ring-metadata.ts'
 
 const VECTORS: [string, [GateKey, GateState][], string][] = [
   ['none', [], ''],
-  ['the first port', [['1/', 'passing']], '04'],
+  ['the lowest port', [['1/', 'passing']], '04'],
   [
     'neighbours',
     [
@@ -19,16 +19,16 @@ const VECTORS: [string, [GateKey, GateState][], string][] = [
     ],
     '08 03 7e',
   ],
-  ['the last port', [['65535/healthz', 'failing']], 'ffff0f'],
+  ['the highest port', [['65535/healthz', 'failing']], 'ffff0f'],
 ]
 for (const [name, gates, hex] of VECTORS) {
-  test(`states of gates: ${name}`, () => {
+  test(`the health check codec encodes and decodes a test vector: ${name}`, () => {
     assert.equal(toHex(Uint8Array.from(encodeGates(new Map(gates.toReversed())))), hex.replaceAll(' ', ''))
     assert.deepEqual(decodeGates(fromHex(hex)), new Map(gates))
   })
 }
 
-test('what is pending is not told', () => {
+test('encodeHealthCheckResults omits pending checks', () => {
   const gates: [GateKey, GateState][] = [
     ['1/', 'pending'],
     ['2/', 'passing'],
@@ -37,12 +37,12 @@ test('what is pending is not told', () => {
 })
 
 const HOSTILE: [string, string][] = [
-  ['a number that does not end', '04 80'],
-  ['a number that is too long', '04 80808001 04'],
-  ['what is beyond the last port', '04 ffff0f 04'],
+  ['an unterminated varint', '04 80'],
+  ['an overlong varint', '04 80808001 04'],
+  ['a port above 65535', '04 ffff0f 04'],
 ]
 for (const [name, hex] of HOSTILE) {
-  test(`states of gates are read up to ${name}`, () =>
+  test(`decodeHealthCheckResults stops at ${name}`, () =>
     assert.deepEqual(decodeGates(fromHex(hex)), new Map([['1/', 'passing']])))
 }
 
@@ -59,14 +59,14 @@ const allGates: fc.Arbitrary<GateStates> = fc
   )
   .map((entries) => new Map(entries.map(([gate, state]) => [gateKey(gate), state])))
 
-test('what is encoded is read as it was', () => {
+test('health check results survive an encode and decode round trip', () => {
   fc.assert(fc.property(allGates, (gates) => assert.deepEqual(decodeGates(Uint8Array.from(encodeGates(gates))), gates)))
 })
 
 const bytesOf = (gates: readonly GateKey[], state: GateState) =>
   encodeGates(new Map(gates.map((gate) => [gate, state]))).length
 
-test('as many fit as can, the first ones, whatever their states', () => {
+test('selectHealthChecksThatFit returns the longest prefix that fits, regardless of the results', () => {
   fc.assert(
     fc.property(allGates, fc.integer({ min: -5, max: 500 }), (states, room) => {
       const gates = [...states.keys()]
@@ -82,7 +82,7 @@ for (const [apart, least] of [
   [163, 190],
   [30, 380],
 ] as const) {
-  test(`${least} gates fit into the metadata where their ports are ${apart} apart`, () => {
+  test(`the memberlist metadata holds at least ${least} health checks whose ports are ${apart} apart`, () => {
     const gates = Array.from({ length: 400 }, (_, at) => gateKey({ port: 1 + at * apart, path: '/' }))
     assert.ok(gatesThatFit(gates, GATE_BYTES).length >= least)
   })

@@ -1,20 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Encodes what a node tells about the health gates that Services ask for, as a part of its metadata.
+ * Encodes a node's results for the health checks that Services request, as part of its memberlist metadata.
  *
- * A gate has the number 2 · port + path (0 for "/", 1 for "/healthz"). The encoding has one value for each gate that
- * passes or fails, in ascending order: 2 · (difference to the number before), + 1 if the gate fails. Each byte has 7
- * bits of it, the lowest first; the highest bit says that more bytes follow.
+ * The ID of a health check is 2 · port + path (0 for "/", 1 for "/healthz"). Each passing or failing check is encoded
+ * as one value, in ascending ID order: 2 · (difference from the previous ID), plus 1 if the check fails. Values are
+ * varints with 7 bits per byte, least significant first; the top bit indicates that more bytes follow.
  */
 import { type GateKey, gateKey, gateOfKey } from '../../../plan/gate.ts'
 
-/** `pending`: nothing is known yet. This state is not sent: a gate that a node does not mention is pending. */
+/**
+ * Result of a health check on one node. `pending` means that there is no result yet. It is never encoded: any check
+ * that a node omits is pending.
+ */
 export type GateState = 'pending' | 'passing' | 'failing'
 export type GateStates = ReadonlyMap<GateKey, GateState>
 
-/** Bytes of the largest value. */
+/** Maximum length of one encoded value in bytes. */
 const MOST_BYTES_EACH = 3
 
+/** Encodes the passing and failing health checks as delta-coded varints. Pending checks are omitted. */
 export function encodeGates(states: GateStates): readonly number[] {
   const gates = [...states].flatMap(([gate, state]) => (state === 'pending' ? [] : { number: numberOf(gate), state }))
   const bytes: number[] = []
@@ -28,7 +32,7 @@ export function encodeGates(states: GateStates): readonly number[] {
   return bytes
 }
 
-/** Decodes as much as is readable; `bytes` may come from anybody. */
+/** Decodes health check results from untrusted memberlist metadata, stopping at the first malformed value. */
 export function decodeGates(bytes: Uint8Array): GateStates {
   const states = new Map<GateKey, GateState>()
   let gate = 0
@@ -42,8 +46,8 @@ export function decodeGates(bytes: Uint8Array): GateStates {
 }
 
 /**
- * The first of these gates, as many as fit into `room` bytes. Their states do not matter: so the result is the same on
- * all nodes, and no gate that comes up displaces another one.
+ * Returns the longest prefix of the health checks whose encoding fits into `maxBytes`. The selection ignores their
+ * results, so it is identical on all nodes and a check that starts passing never displaces another.
  */
 export function gatesThatFit(gates: Iterable<GateKey>, room: number): readonly GateKey[] {
   let fitting = Iterator.from(gates).take(Math.max(room, 0)).toArray()
@@ -67,7 +71,7 @@ function* numbersIn(bytes: Uint8Array): Generator<number> {
   }
 }
 
-/** Orders gates by port, and / before /healthz. */
+/** Returns the numeric ID of a health check. IDs sort by port, with / before /healthz. */
 export function numberOf(gate: GateKey): number {
   const { port, path } = gateOfKey(gate)
   return 2 * port + (path === '/' ? 0 : 1)

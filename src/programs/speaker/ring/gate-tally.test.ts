@@ -5,7 +5,7 @@ import type { GateKey } from '../../../plan/gate.ts'
 import type { GateState, GateStates } from './gate-states.ts'
 import { GateTally } from './gate-tally.ts'
 
-/** Parses `80 ok, 81 ill`. */
+/** Parses health check results such as `80 ok, 81 ill`, where `ill` means failing. */
 function statesOf(text: string): GateStates {
   const states = text.split(', ').flatMap((words): [GateKey, GateState][] => {
     const [port = '', state] = words.split(' ')
@@ -16,21 +16,21 @@ function statesOf(text: string): GateStates {
 
 const NOBODY = { beginner: null, unheard: new Set<string>() }
 
-/** What a and b tell, which of them is the beginner, and which gates this step affects. */
+/** Each step has a name, the results of members a and b, the starting member, and the checks that the step affects. */
 const STORY: [string, string, string, string | null, readonly GateKey[]][] = [
-  ['both pass one', '80 ok', '80 ok', null, []],
-  ['one fails another gate, which nobody passes', '80 ok, 81 ill', '80 ok', null, []],
-  ['one fails what the other one passes', '80 ill, 81 ill', '80 ok', null, ['80/']],
-  ['the same again', '80 ill, 81 ill', '80 ok', null, []],
-  ['now somebody passes the other gate', '80 ill, 81 ill', '80 ok, 81 ok', null, ['81/']],
-  ['both change', '80 ok, 81 ok', '80 ok, 81 ok', null, ['80/', '81/']],
-  ['one says nothing any more', '80 ok, 81 ok', '', null, []],
-  ['one begins', '80 ok, 81 ok', '', 'b', ['80/', '81/']],
-  ['and has told what it passes', '80 ok, 81 ok', '81 ok', null, ['81/', '80/']],
-  ['nobody tells anything', '', '', null, []],
+  ['both members pass a check', '80 ok', '80 ok', null, []],
+  ['one member fails a second check that no member passes', '80 ok, 81 ill', '80 ok', null, []],
+  ['one member fails a check that the other passes', '80 ill, 81 ill', '80 ok', null, ['80/']],
+  ['the results are unchanged', '80 ill, 81 ill', '80 ok', null, []],
+  ['a member starts passing the second check', '80 ill, 81 ill', '80 ok, 81 ok', null, ['81/']],
+  ['both checks recover', '80 ok, 81 ok', '80 ok, 81 ok', null, ['80/', '81/']],
+  ['one member stops publishing results', '80 ok, 81 ok', '', null, []],
+  ['one member is starting', '80 ok, 81 ok', '', 'b', ['80/', '81/']],
+  ['the starting member has published its results', '80 ok, 81 ok', '81 ok', null, ['81/', '80/']],
+  ['no member publishes results', '', '', null, []],
 ]
 
-test('a tally knows for which gates something has changed', () => {
+test('HealthCheckAggregator reports which health checks each update affects', () => {
   const tally = new GateTally()
   for (const [name, a, b, beginner, expected] of STORY) {
     const told = { a: statesOf(a), b: statesOf(b) }
@@ -39,7 +39,7 @@ test('a tally knows for which gates something has changed', () => {
   }
 })
 
-test('who is gone neither passes nor fails', () => {
+test('HealthCheckAggregator drops the results of a member that has left', () => {
   const tally = new GateTally()
   const a = statesOf('80 ok, 81 ill')
   tally.update(

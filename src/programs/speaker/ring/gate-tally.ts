@@ -2,14 +2,14 @@
 import type { GateKey } from '../../../plan/gate.ts'
 import type { GateStates } from './gate-states.ts'
 
-/** Members that pass a health gate, and members that fail it. */
+/** The members that pass a health check and the members that fail it. */
 type Verdicts = Readonly<{ passing: Set<string>; failing: Set<string> }>
 
 const NOTHING: GateStates = new Map()
 
 /**
- * Collects what members tell about health gates. It knows which gates a change affects, so that a port that comes and
- * goes causes work only for the Services that ask for it.
+ * Aggregates the health check results that members publish. It tracks which checks each change affects, so that a
+ * flapping port replans only the Services that use it.
  */
 export class GateTally {
   readonly #told = new Map<string, GateStates>()
@@ -19,8 +19,9 @@ export class GateTally {
   #unheard: ReadonlySet<string> = new Set()
 
   /**
-   * Takes the current states of all members, by name. `beginner` is a member that cannot tell anything yet; it must not
-   * take over from a healthy one. `unheard` are those without a BGP session, which take over no routes.
+   * Replaces the health check results of all members, keyed by name. `startingMember` has no results yet and must not
+   * take over from a healthy member. `noBgpSession` lists the members that cannot take over routes because they have no
+   * BGP session.
    */
   update(
     members: ReadonlyMap<string, GateStates>,
@@ -36,12 +37,15 @@ export class GateTally {
     for (const gate of this.#verdicts.keys()) this.#changed.add(gate)
   }
 
-  /** Whether at least one member passes the gate. */
+  /** Returns whether at least one member passes the health check. */
   isPassed(gate: GateKey): boolean {
     return (this.#verdicts.get(gate)?.passing.size ?? 0) > 0
   }
 
-  /** Members that fail the gate while another one passes it. Undefined if none does: the gate has no effect then. */
+  /**
+   * Returns the members that fail the health check. Returns undefined if no member passes it, in which case the check
+   * has no effect.
+   */
   get(gate: GateKey): ReadonlySet<string> | undefined {
     const { passing, failing } = this.#verdicts.get(gate) ?? {}
     if (!passing || !failing || passing.size === 0) return undefined
@@ -49,7 +53,7 @@ export class GateTally {
     return beginner === null || passing.has(beginner) ? failing : new Set([...failing, beginner])
   }
 
-  /** Gates that may have another effect than at the last call. */
+  /** Returns and clears the health checks whose effect may have changed since the last call. */
   takeChanged(): readonly GateKey[] {
     const changed = [...this.#changed]
     this.#changed.clear()

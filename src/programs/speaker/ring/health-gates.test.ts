@@ -11,12 +11,15 @@ import { HealthGates } from './health-gates.ts'
 
 const GATE: Gate = { port: 8080, path: '/' }
 const HEALTHZ: Gate = { port: 32_100, path: '/healthz' }
-/** Each gate is probed once in this time. Two good probes pass it, three bad ones fail it (health/fsm.ts). */
+/**
+ * Probe interval of each health check. Two successful probes make it pass, and three failed probes make it fail
+ * (health/fsm.ts).
+ */
 const INTERVAL_MS = 2000
 const RISEN_MS = 2 * INTERVAL_MS
 const FALLEN_MS = 3 * INTERVAL_MS
 
-/** Modules of health checks that were loaded. */
+/** URLs of the health check modules that have been loaded. */
 const loaded: string[] = []
 registerHooks({
   load(url, context, nextLoad) {
@@ -36,7 +39,7 @@ const gone = (key: string): Planned => ({ key, uid: '', l2: null, bgp: null, gat
 function rig({ probesAnyPort = true } = {}) {
   const clock = new SimClock()
   const healthy = new Set<GateKey>()
-  /** Gates that do not answer before the probe gives up. */
+  /** Health checks that do not respond before the probe times out. */
   const hanging = new Set<GateKey>()
   const seen = {
     probes: [] as string[],
@@ -75,7 +78,7 @@ function rig({ probesAnyPort = true } = {}) {
       }
     },
   })
-  /** Waits for the prober, which is loaded in real time. */
+  /** Waits for the prober, which loads in real time. */
   const ready = async () => {
     await opened.promise
     await clock.advance(0)
@@ -83,14 +86,14 @@ function rig({ probesAnyPort = true } = {}) {
   return { gates, clock, healthy, hanging, ready, ...seen, probers: () => probers }
 }
 
-/** Gates that another node passes. */
+/** Builds aggregated results in which another node passes the given health checks. */
 const passed = (...gates: GateKey[]) => ({
   isPassed: (gate: GateKey) => gates.includes(gate),
   takeChanged: () => gates,
 })
 const told = (states: readonly GateStates[]) => [...(states.at(-1) ?? [])].map(([gate, state]) => `${gate} ${state}`)
 
-test('the prober is loaded with the first Service that asks for a check, and not before', async () => {
+test('HealthCheckRunner loads the prober only when the first Service requests a health check', async () => {
   const { gates, ready, clock, probes, states } = rig()
   gates.planned(announced('a/web', null))
   gates.planned(notOurs('a/dns', null))
@@ -105,7 +108,7 @@ test('the prober is loaded with the first Service that asks for a check, and not
   gates.close()
 })
 
-test('Services with the same check cost one probe, and a turn of the loop tells the ring once', async () => {
+test('HealthCheckRunner probes a shared check once, and publishes once per event loop iteration', async () => {
   const { gates, ready, clock, probes, states, probers } = rig()
   for (const key of ['a/1', 'a/2', 'a/3']) gates.planned(notOurs(key))
   gates.planned(announced('a/4', HEALTHZ))
@@ -119,14 +122,14 @@ test('Services with the same check cost one probe, and a turn of the loop tells 
   gates.close()
 })
 
-test('the ring is told which checks pass here, as soon as that changes', async () => {
+test('HealthCheckRunner publishes and logs each change of a health check result', async () => {
   const { gates, ready, clock, healthy, states, lines } = rig()
   healthy.add('8080/')
   gates.planned(notOurs('a/web'))
   gates.planned(notOurs('a/dns', HEALTHZ))
   await ready()
   assert.deepEqual(told(states), ['8080/ pending', '32100/healthz pending'])
-  await clock.advance(RISEN_MS + 100) // changes that follow soon are told together
+  await clock.advance(RISEN_MS + 100) // Changes in quick succession are published together.
   assert.deepEqual(told(states), ['8080/ passing', '32100/healthz failing'])
   healthy.clear()
   healthy.add('32100/healthz')
@@ -141,7 +144,7 @@ test('the ring is told which checks pass here, as soon as that changes', async (
   gates.close()
 })
 
-test('who begins waits for what others pass already, before anything is probed; all else is as new to everybody', async () => {
+test('a starting HealthCheckRunner publishes checks that peers already pass as failing, and other checks as pending', async () => {
   const { gates, ready, clock, healthy, states } = rig()
   healthy.add('8080/')
   gates.heard(passed('8080/', '81/'))
@@ -158,7 +161,7 @@ test('who begins waits for what others pass already, before anything is probed; 
   gates.close()
 })
 
-test('more checks than can be told: each namespace has its share, and only those are probed; the log says it once', async () => {
+test('HealthCheckRunner probes a fair share per namespace and warns once when the checks exceed the metadata limit', async () => {
   const { gates, ready, clock, probes, states, lines } = rig()
   const greedy = (at: number) => notOurs(`greedy/${at}`, { port: 1000 + 97 * at, path: '/' })
   for (let at = 0; at < 500; at++) gates.planned(greedy(at))
@@ -181,7 +184,7 @@ test('more checks than can be told: each namespace has its share, and only those
   gates.close()
 })
 
-test('without the annotation only the port of kube-proxy is probed', async () => {
+test('HealthCheckRunner probes only the kube-proxy health port without --health-check-annotation', async () => {
   const { gates, ready, clock, probes, states } = rig({ probesAnyPort: false })
   gates.planned(notOurs('a/web'))
   gates.planned(notOurs('a/dns', HEALTHZ))
@@ -191,7 +194,7 @@ test('without the annotation only the port of kube-proxy is probed', async () =>
   gates.close()
 })
 
-test('a speaker that may not probe a port still plans again when others tell of it, as during a rollout of the flag', () => {
+test('HealthCheckRunner replans a Service when peers publish results for a port that it may not probe', () => {
   const { gates } = rig({ probesAnyPort: false })
   for (const key of ['a/web', 'a/gone']) gates.planned(notOurs(key))
   gates.planned(notOurs('a/other', { port: 9090, path: '/' }))
@@ -201,7 +204,7 @@ test('a speaker that may not probe a port still plans again when others tell of 
   gates.close()
 })
 
-test('300 ports of one namespace hang: those of another are probed on time', async () => {
+test('HealthCheckRunner probes a namespace on schedule while 300 ports of another namespace hang', async () => {
   const { gates, ready, clock, hanging, probes } = rig()
   for (let port = 20_000; port < 20_300; port++) {
     hanging.add(`${port}/`)
@@ -214,7 +217,7 @@ test('300 ports of one namespace hang: those of another are probed on time', asy
   gates.close()
 })
 
-test('a check ends with the last Service that asks for it, and begins anew with the next', async () => {
+test('HealthCheckRunner stops a check with its last Service, and restarts it as pending with the next one', async () => {
   const { gates, ready, clock, healthy, probes, states } = rig()
   healthy.add('8080/')
   gates.planned(announced('a/web'))
@@ -224,7 +227,7 @@ test('a check ends with the last Service that asks for it, and begins anew with 
   gates.planned(gone('a/web'))
   await clock.advance(INTERVAL_MS)
   assert.deepEqual(told(states), ['8080/ passing'])
-  gates.planned(notOurs('a/dns', null)) // its annotation was removed
+  gates.planned(notOurs('a/dns', null)) // The Service's annotation was removed.
   await clock.advance(0)
   assert.deepEqual(told(states), [])
   probes.length = 0
@@ -238,10 +241,10 @@ test('a check ends with the last Service that asks for it, and begins anew with 
   gates.close()
 })
 
-test('closed, also while the prober is being loaded, it probes nothing and tells nothing', async () => {
+test('HealthCheckRunner neither probes nor publishes after it is closed while the prober is loading', async () => {
   const { gates, clock, probes, states, probers } = rig()
   gates.planned(announced('a/web'))
-  await Promise.resolve() // the turn is over
+  await Promise.resolve() // Let the scheduled microtask run.
   assert.deepEqual(told(states.splice(0)), ['8080/ pending'])
   gates.close()
   await new Promise((resolve) => {
@@ -252,7 +255,7 @@ test('closed, also while the prober is being loaded, it probes nothing and tells
   assert.deepEqual([probes, states, probers(), clock.waiting], [[], [], 0, 0])
 })
 
-test('a check that has never passed is a finding until it passes, or its Service goes', async () => {
+test('HealthCheckRunner reports a check that never passed until it passes or its Service is deleted', async () => {
   const { gates, ready, clock, healthy, found } = rig()
   gates.planned(announced('a/web'))
   await ready()
@@ -270,14 +273,29 @@ type Rig = ReturnType<typeof rig>
 const WARNING = 'Warning healthCheckNeverPassed Service a/web (uid of a/web)'
 const replanned = ({ gates }: Rig) => gates.planned(announced('a/web'))
 
-/** What happens before the first probe; the number of intervals after it; what happens then; and all warnings. */
+/**
+ * Each case has a name, the setup before the first probe, the number of probe intervals to wait, a later change, and
+ * the expected warnings.
+ */
 const WARNINGS: [string, (rig: Rig) => void, number, (rig: Rig) => void | Promise<void>, readonly string[]][] = [
-  ['said once for a Service, however often it is planned', replanned, 3, replanned, [WARNING]],
-  ['not before three probes have failed', replanned, 1.9, ({ gates }) => gates.close(), []],
-  ['not by a node that does not announce it', ({ gates }) => gates.planned(notOurs('a/web')), 3, () => {}, []],
-  ['by the node that announces it later', ({ gates }) => gates.planned(notOurs('a/web')), 3, replanned, [WARNING]],
+  ['is recorded once per Service, however often it is replanned', replanned, 3, replanned, [WARNING]],
+  ['is not recorded before three probes have failed', replanned, 1.9, ({ gates }) => gates.close(), []],
   [
-    'for each Service',
+    'is not recorded by a node that does not announce the Service',
+    ({ gates }) => gates.planned(notOurs('a/web')),
+    3,
+    () => {},
+    [],
+  ],
+  [
+    'is recorded by a node that announces the Service later',
+    ({ gates }) => gates.planned(notOurs('a/web')),
+    3,
+    replanned,
+    [WARNING],
+  ],
+  [
+    'is recorded for each Service',
     ({ gates }) => {
       gates.planned(announced('a/web'))
       gates.planned(announced('a/dns'))
@@ -287,14 +305,14 @@ const WARNINGS: [string, (rig: Rig) => void, number, (rig: Rig) => void | Promis
     [WARNING, WARNING.replaceAll('web', 'dns')],
   ],
   [
-    'for the next check of the same Service, too',
+    'is recorded again when the Service switches to another check',
     replanned,
     3,
     ({ gates }) => gates.planned(announced('a/web', HEALTHZ)),
     [WARNING, WARNING],
   ],
   [
-    'for a Service that is made anew, too',
+    'is recorded again for a recreated Service',
     replanned,
     3,
     ({ gates }) => {
@@ -304,7 +322,7 @@ const WARNINGS: [string, (rig: Rig) => void, number, (rig: Rig) => void | Promis
     [WARNING, WARNING],
   ],
   [
-    'not where it passed here before',
+    'is not recorded if the check passed on this node before',
     (all) => {
       all.healthy.add('8080/')
       replanned(all)
@@ -314,7 +332,7 @@ const WARNINGS: [string, (rig: Rig) => void, number, (rig: Rig) => void | Promis
     [],
   ],
   [
-    'not where another node passes it, or did',
+    'is not recorded if the check has passed on another node',
     replanned,
     1,
     ({ gates }) => {
@@ -324,7 +342,7 @@ const WARNINGS: [string, (rig: Rig) => void, number, (rig: Rig) => void | Promis
     [],
   ],
   [
-    'not where another node passed it before a Service asked here',
+    'is not recorded if another node passed the check before this node saw the Service',
     (all) => {
       all.gates.heard(passed('8080/'))
       replanned(all)
@@ -335,7 +353,7 @@ const WARNINGS: [string, (rig: Rig) => void, number, (rig: Rig) => void | Promis
     [],
   ],
   [
-    'also where it passed until nobody asked for it any more',
+    'is recorded if the check passed only before its last Service was deleted',
     (all) => {
       all.healthy.add('8080/')
       replanned(all)
@@ -350,7 +368,7 @@ const WARNINGS: [string, (rig: Rig) => void, number, (rig: Rig) => void | Promis
     [WARNING],
   ],
   [
-    'also where another node passes another check',
+    'is recorded if another node passes only a different check',
     (all) => {
       all.gates.heard(passed('8080/healthz'))
       replanned(all)
@@ -361,7 +379,7 @@ const WARNINGS: [string, (rig: Rig) => void, number, (rig: Rig) => void | Promis
   ],
 ]
 for (const [name, first, intervals, then, expected] of WARNINGS) {
-  test(`a check that no node ever passed: ${name}`, async () => {
+  test(`the healthCheckNeverPassed Event ${name}`, async () => {
     const all = rig()
     first(all)
     await all.ready()

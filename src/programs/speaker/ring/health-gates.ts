@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Health gates of Services. Chooses the ports that this node probes, tells the ring about them, and warns about a port
- * that never answered anywhere. The ring has room for a limited number of gates, of which each namespace has its share;
- * only these are probed. The prober is loaded with the first Service that asks for it.
+ * Runs the per-Service health checks on this node. It selects the ports to probe, publishes the results to the
+ * memberlist, and warns about a port that has never passed on any node. The memberlist metadata holds a limited number
+ * of checks, shared fairly between namespaces, and only those are probed. The prober is loaded lazily with the first
+ * Service that needs it.
  */
 import type { Finding } from '../../../advice/finding.ts'
 import type { Gates, GatesOptions } from '../../../health/gates.ts'
@@ -20,48 +21,58 @@ import { GATE_BYTES } from './ring-metadata.ts'
 export type HealthGatesOptions = Readonly<{
   clock: Clock
   log: Log
-  /** --health-check-annotation: Services name any port. False: only kube-proxy's port is probed, if they name it. */
+  /**
+   * Value of --health-check-annotation, which lets Services name any port. If false, only kube-proxy's health check
+   * port is probed, when a Service names it.
+   */
   probesAnyPort: boolean
-  /** The address of our Node; null while it is not known. */
+  /** Returns the address of the local Node, or null while it is unknown. */
   address(): string | null
-  /** Tells other members our states. */
+  /** Publishes this node's health check results to the other members. */
   onStates(states: GateStates): void
   event(event: EventWrite): void
-  /** Gets the finding `healthCheckNeverPassed` when it changes, or none when it is over. */
+  /** Receives the `healthCheckNeverPassed` finding when it changes, and an empty list when it is resolved. */
   found?(findings: readonly Finding[]): void
-  /** Unset: probes use HTTP. */
+  /** Creates the probe function. Defaults to an HTTP probe. */
   openProbe?(at: Pick<HealthGatesOptions, 'address'>): GatesOptions['probe']
 }>
 
 type Wish = Readonly<{ gate: GateKey; announces: boolean; uid: string }>
 
-/** Changes within this time are told together, so that ports that come and go do not flood the ring. */
+/** Minimum interval between publications of results, so that flapping ports do not flood the memberlist. */
 const TOGETHER_MS = 100
 
-/** A condition has room for so many Services. The others are named when these are mended. */
+/** Maximum number of Services named in the condition. The others are named once these are fixed. */
 const MOST_NAMED = 3
 
-/** What members tell about gates. */
+/** The aggregated health check results of all members. */
 type Heard = Pick<GateTally, 'isPassed' | 'takeChanged'>
 
+/** Probes the health check ports that Services request on this node, and publishes the results to peer speakers. */
 export class HealthGates {
   readonly #options: HealthGatesOptions
-  /** Service → what it asks for. */
+  /** The requested health check, by Service key. */
   readonly #wishes = new Map<string, Wish>()
-  /** Service → a gate that this node may not probe. Others may, while the flag is rolled out, and their states count in plans. */
+  /**
+   * Health checks that this node is not allowed to probe, by Service key. Other nodes may probe them during a rollout
+   * of the flag, and their results affect plans.
+   */
   readonly #unprobed = new Map<string, GateKey>()
   readonly #shares = new GateShares()
-  /** The gates that are probed and told to the ring. */
+  /** The health checks that are probed and published to the memberlist. */
   #chosen: readonly GateKey[] = []
-  /** Gates that others passed before this node announced. It reports them as failing until its first probe ends. */
+  /**
+   * Health checks that peers passed before this node started announcing. They are published as failing until the first
+   * local result is available.
+   */
   readonly #awaited = new Set<GateKey>()
-  /** Gates that some node has passed since this speaker knows them. */
+  /** Health checks that have passed on some node since this speaker learned of them. */
   readonly #everPassed = new Set<GateKey>()
-  /** Services that have had their warning. */
+  /** Services for which the warning Event has been recorded. */
   readonly #warned = new Set<string>()
-  /** Those of them that this node announces, and whose gate still has not passed. */
+  /** The warned Services that this node announces and whose health check has still not passed. */
   readonly #ignored = new Set<string>()
-  /** Services whose gate has had another result since they were planned. */
+  /** Services whose health check results have changed since they were planned. */
   readonly #rechecked = new Set<string>()
   #tally: Heard | null = null
   #gates: Gates | null = null
@@ -70,7 +81,7 @@ export class HealthGates {
   #closed = false
   #announces = false
   #isFull = false
-  /** Runs for TOGETHER_MS after something was told. */
+  /** Runs for `PUBLISH_INTERVAL_MS` after each publication. */
   #pause: Timer | null = null
   #untold = false
 
@@ -78,12 +89,12 @@ export class HealthGates {
     this.#options = options
   }
 
-  /** This node announces from now on. A gate that comes up later is new to all members. */
+  /** Marks this node as announcing. Any health check that is requested later is new to all members. */
   announces(): void {
     this.#announces = true
   }
 
-  /** Takes a Service after it was planned. */
+  /** Updates the requested health checks from a Service's plan. */
   planned({ key, uid, gate: asked, l2 }: Planned): void {
     const gate = asked && (this.#options.probesAnyPort || asked.path === '/healthz') ? gateKey(asked) : null
     if (asked && !gate) this.#unprobed.set(key, gateKey(asked))
@@ -101,7 +112,7 @@ export class HealthGates {
     this.#warn(key)
   }
 
-  /** Takes the current tally of the members. */
+  /** Applies the aggregated health check results of all members, and records the Services that they affect. */
   heard(tally: Heard): void {
     this.#tally = tally
     for (const gate of this.#chosen) if (tally.isPassed(gate)) this.#everPassed.add(gate)
@@ -112,7 +123,7 @@ export class HealthGates {
     for (const [service, gate] of this.#unprobed) if (changed.has(gate)) this.#rechecked.add(service)
   }
 
-  /** Services whose gate has had another result since the last call. */
+  /** Returns and clears the Services whose health check results have changed since the last call. */
   takeRechecked(): readonly string[] {
     const services = [...this.#rechecked]
     this.#rechecked.clear()
@@ -139,7 +150,9 @@ export class HealthGates {
     this.#awaited.delete(gate)
   }
 
-  /** Runs once for all Services of this turn. */
+  /**
+   * Schedules one update of the probed checks for all Services that are planned in the current event loop iteration.
+   */
   #probeSoon(): void {
     if (this.#stale) return
     this.#stale = true
@@ -152,7 +165,7 @@ export class HealthGates {
   #probe(): void {
     this.#chosen = gatesThatFit(this.#shares.inTurns(), GATE_BYTES)
     this.#sayFull()
-    // Other members must hear what this node waits for before they count on it.
+    // Peers must learn which checks this node is waiting for before they include it in elections.
     if (this.#announces) this.#tellSoon()
     else this.#tell()
     if (this.#gates) this.#setGates(this.#gates)
@@ -163,7 +176,7 @@ export class HealthGates {
     gates.set(this.#chosen.map((gate) => ({ ...gateOfKey(gate), askers: this.#shares.namespacesOf(gate) })))
   }
 
-  /** Logs once when gates are left out. */
+  /** Logs a warning once when some health checks do not fit into the metadata. */
   #sayFull(): void {
     const probed = this.#chosen.length
     const ignored = this.#shares.size - probed
@@ -234,7 +247,10 @@ export class HealthGates {
     this.#options.found?.(this.#ignored.size > 0 ? [finding] : [])
   }
 
-  /** Warns once per Service, from the node that announces it nevertheless. */
+  /**
+   * Records a warning Event, once per Service, if this node announces the Service although its health check has never
+   * passed on any node.
+   */
   #warn(service: string): void {
     const wish = this.#wishes.get(service)
     const isIgnored =

@@ -26,7 +26,7 @@ export type JoinEvent =
   | Readonly<{ type: 'attemptEnded'; isNameTaken: boolean }>
   /** The first join is over, whether or not it found a peer. */
   | Readonly<{ type: 'joinCompleted' }>
-  /** Another machine has proved to hold this node's name. This can happen at any time. */
+  /** Another machine is confirmed to use this node's name. This can happen at any time. */
   | Readonly<{ type: 'conflictDetected' }>
   | Readonly<{ type: 'leave' }>
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Follows the link that has the memberlist's address, feeds link-state.ts, and rejoins the memberlist after an outage. */
+/**
+ * Monitors the link that carries the memberlist address, drives the state machine in link-state.ts, and rejoins the
+ * memberlist after an outage.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import type { Gossip } from '../../../gossip/session.ts'
 import { answersArp, answersNdp, localLinks, type NamePattern } from '../../../l2/scan.ts'
@@ -32,7 +35,7 @@ export type LinkMonitorOptions = Readonly<{
   excludeInterfaces: readonly NamePattern[]
   /** Resolves when the changes to Kubernetes objects that were missed during an outage have been delivered. */
   refreshObjects(): Promise<void>
-  /** Called when the carrier returns, before any peer hears of this node again. */
+  /** Called when the carrier returns, before this node contacts any peer. */
   onCarrierReturn(outageMs: number): void
   /** Called after a rejoin, when the peers have had time to give up this node's addresses. */
   onRejoined(): void
@@ -40,25 +43,41 @@ export type LinkMonitorOptions = Readonly<{
   log: Log
 }>
 
-/** Drivers and the kernel each take up to a second to report a lost carrier, which is longer than BFD needs. */
+/**
+ * Maximum delay until a lost carrier is reported. The driver and the kernel each take up to a second, which is longer
+ * than BFD needs to detect the loss.
+ */
 const MAX_CARRIER_DELAY_MS = 2000
-/** TCP would repeat a lost SYN only after a second, so each interval starts new connections. */
+/**
+ * Interval between rejoin attempts. TCP retransmits a lost SYN only after a second, so each attempt opens new
+ * connections.
+ */
 const REJOIN_INTERVAL_MS = 250
 const MAX_JOINS_PER_INTERVAL = 8
-/** Peers count on this node once it has rejoined, so an API server that is down must not delay it for long. */
+/**
+ * Timeout for refreshing objects after a rejoin. Peers rely on this node once it has rejoined, so an unavailable API
+ * server must not delay it for long.
+ */
 const REFRESH_TIMEOUT_MS = 1000
-/** Time for a peer to answer a TCP ping, with one repeated SYN. */
+/** Timeout for a TCP ping to a peer, which allows for one SYN retransmission. */
 const PING_TIMEOUT_MS = 1200
 /** For this long after a rejoin, an expired BFD session or a changed object may still stem from the outage. */
 const RECOVERY_MS = 2000
 /** Time for the peers to give up the addresses of a node that has rejoined. */
 const HANDBACK_MS = 1000
 
+/**
+ * Suspends failure detection while the memberlist's link has no carrier, and rejoins the memberlist when the carrier
+ * returns.
+ */
 export class LinkMonitor {
   readonly #options: LinkMonitorOptions
   #state: LinkState = CONNECTED
   #outage: LinkOutage | undefined
-  /** The links that last had the address. DHCP clients and network managers remove it when the carrier is lost. */
+  /**
+   * The links that most recently had the memberlist address. DHCP clients and network managers remove the address when
+   * the carrier is lost.
+   */
   #linkNames: readonly string[] = []
   #published: LinkOutage['published']
   #hasJoined = false
@@ -76,40 +95,46 @@ export class LinkMonitor {
     this.#observe()
   }
 
-  /** The listener is called when `outage` has changed. */
+  /** Registers a listener that is called when `outage` changes. */
   onChange(listener: () => void): void {
     this.#listeners.push(listener)
   }
 
-  /** The limits on this node's announcements; undefined if there are none. The object changes only with its content. */
+  /**
+   * The restrictions that a link outage puts on this node's announcements, or undefined if there are none. The object
+   * is replaced only when its content changes.
+   */
   get outage(): LinkOutage | undefined {
     return this.#outage
   }
 
-  /** Whether a peer's silence must not count against it now. */
+  /** Whether failure detection is suspended, so that an unresponsive peer must not be declared dead. */
   get isDetectionSuspended(): boolean {
     return suspendsFailureDetection(this.#state)
   }
 
-  /** Whether an outage is in progress or has just ended, so that peers have been serving in place of this node. */
+  /**
+   * Whether a link outage is in progress or has just ended, so that peers have been announcing this node's addresses.
+   */
   get isRecovering(): boolean {
     return this.#state.phase !== 'connected' || this.#options.clock.monotonicMs() < this.#recoveredAtMs
   }
 
-  /** Call this when the speaker's first join is over, with or without peers. */
+  /** Records that the speaker's first memberlist join has completed, with or without peers. */
   markJoined(): void {
     this.#hasJoined = true
     this.#firstJoin.resolve()
   }
 
-  /** Call this when peers have taken over addresses that this node still announces. */
+  /** Records that peers have taken over addresses that this node still announces. */
   reportTakeover(): void {
     this.#dispatch({ type: 'takeover' })
   }
 
   /**
-   * Takes the current Nodes. Without carrier, only Kubernetes can tell that a peer is dead. That matters to two nodes
-   * with a direct cable for the memberlist, where the death of one takes the carrier from the other.
+   * Declares peers dead whose Nodes are lost while this node has no carrier, when only Kubernetes can detect their
+   * failure. This matters for two nodes with a direct memberlist cable, where the failure of one removes the carrier of
+   * the other.
    */
   updateNodes(nodes: ReadonlyMap<string, Node>): void {
     if (this.#state.phase !== 'noCarrier') return

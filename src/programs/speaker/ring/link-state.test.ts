@@ -36,7 +36,7 @@ const CASES: readonly Readonly<{ title: string; from: LinkState; event: LinkEven
   { title: 'ignores a takeover while connected', from: CONNECTED, event: { type: 'takeover' }, to: CONNECTED },
   { title: 'begins an outage when the carrier is lost', from: CONNECTED, event: DOWN, to: NO_CARRIER },
   {
-    title: 'notes that no peer was alive',
+    title: 'records that no peer was alive when the carrier was lost',
     from: CONNECTED,
     event: { ...DOWN, hasLivePeer: false },
     to: { ...NO_CARRIER, hadPeers: false },
@@ -63,19 +63,19 @@ const CASES: readonly Readonly<{ title: string; from: LinkState; event: LinkEven
     to: { ...NO_CARRIER, peers: 'announcing' },
   },
   {
-    title: 'drops a link that loses its carrier, too',
+    title: 'removes another link from the intact links when it also loses its carrier',
     from: NO_CARRIER,
     event: { ...DOWN, otherLinks: [] },
     to: { ...NO_CARRIER, intactLinks: [] },
   },
   {
-    title: 'adds no link that returns',
+    title: 'does not treat a link that returns with the memberlist link as intact',
     from: NO_CARRIER,
     event: { ...UP, otherLinks: ['eth1', 'eth0.7'] },
     to: REJOINING,
   },
   {
-    title: 'notes a link that returns before the memberlist link',
+    title: 'records a link that returns before the memberlist link',
     from: { ...NO_CARRIER, intactLinks: [] },
     event: DOWN,
     to: { ...NO_CARRIER, intactLinks: [], restoredLinks: ['eth1'] },
@@ -98,9 +98,9 @@ const CASES: readonly Readonly<{ title: string; from: LinkState; event: LinkEven
     event: UP,
     to: { ...REJOINING, withholdsRoutes: true },
   },
-  { title: 'connects when a peer answers', from: REJOINING, event: { type: 'rejoined' }, to: CONNECTED },
+  { title: 'becomes connected when a peer responds', from: REJOINING, event: { type: 'rejoined' }, to: CONNECTED },
   {
-    title: 'is isolated when its peers do not answer',
+    title: 'becomes isolated when no peer responds before the timeout',
     from: REJOINING,
     event: { type: 'rejoinTimedOut' },
     to: ISOLATED,

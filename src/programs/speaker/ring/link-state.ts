@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The state machine for the link that carries the memberlist. A node without carrier hears no peer, which says nothing
- * about the peers. So it suspends failure detection, and announces on that link again only after it has rejoined.
+ * State machine for the link that carries the memberlist. A node without carrier receives nothing from its peers, which
+ * is no evidence that they have failed. It therefore suspends failure detection, and announces on that link again only
+ * after it has rejoined.
  *
- *   connected ── carrier lost ──► noCarrier ── carrier back ──► rejoining ── a peer answers ──► connected
- *                                                                   └── timeout ──► isolated ── a peer is alive ──► connected
+ *   connected ── carrier lost ──► noCarrier ── carrier back ──► rejoining ── a peer replies ──► connected
+ *                                                                   └── timeout ──► isolated ── a peer is alive ──►
+ *                                                                   connected
  *
- * Each phase leads to `noCarrier` when the carrier is lost. link-monitor.ts supplies the events and runs the effects.
+ * Every phase leads to `noCarrier` when the carrier is lost. link-monitor.ts supplies the events and runs the effects.
  */
 import type { LinkOutage } from '../../../plan/world.ts'
 
@@ -31,7 +33,10 @@ export type LinkState =
   | Readonly<{ phase: 'isolated' }>
   | (Readonly<{ phase: 'noCarrier' | 'rejoining' }> & Outage)
 
-/** The facts after a change of the links or of the memberlist. `otherLinks`: the other interfaces with a carrier. */
+/**
+ * The observed state after a change of the links or the memberlist. `otherLinks` lists the other interfaces that have a
+ * carrier.
+ */
 export type LinkObservation = Readonly<{
   type: 'observed'
   nowMs: number
@@ -40,16 +45,21 @@ export type LinkObservation = Readonly<{
   /** Whether the speaker's first join is over. Until then it does not know its peers. */
   hasJoined: boolean
   hasLivePeer: boolean
-  /** The node has BGP peers, and an established session with none of them. */
+  /** Whether the node has BGP peers but no established session with any of them. */
   lacksBgpSession: boolean
 }>
 
-/** `takeover`: a peer announces an address that this node announces, too. */
+/**
+ * An input of the link state machine. `takeover` means that a peer announces an address that this node also announces.
+ */
 export type LinkEvent = LinkObservation | Readonly<{ type: 'takeover' | 'rejoined' | 'rejoinTimedOut' }>
 
 export const CONNECTED: LinkState = { phase: 'connected' }
 
-/** Returns the state after an event. An event that does not apply to the phase returns `state` itself. */
+/**
+ * Returns the state of the memberlist's link after an event. An event that does not apply to the current phase returns
+ * `state` itself.
+ */
 export function nextLinkState(state: LinkState, event: LinkEvent): LinkState {
   switch (state.phase) {
     case 'connected':
@@ -69,7 +79,10 @@ export function nextLinkState(state: LinkState, event: LinkEvent): LinkState {
   }
 }
 
-/** Returns whether a peer's silence may be the fault of this node's link, so that it must not count against the peer. */
+/**
+ * Returns whether failure detection is suspended in this link state, because the local link may be the reason why peers
+ * are unresponsive.
+ */
 export function suspendsFailureDetection({ phase }: LinkState): boolean {
   return phase === 'noCarrier' || phase === 'rejoining'
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Other speakers may be alive though this one reaches none of them. Before this speaker claims an address, it asks the
- * link whether the Node of another speaker answers for it. If so, it leaves the address to that Node, for 10 s at most,
- * as answers can be forged. The ring goes on searching for the others (ring-search.ts); when it finds them, everything
- * is planned again.
+ * Split-brain guard. Peer speakers may be alive although this speaker reaches none of them. While isolated, it probes
+ * each address with ARP/NDP before announcing it (RFC 5227). If another speaker's Node replies, the announcement is
+ * deferred, but for at most 10 s because replies can be forged. The join loop (ring-search.ts) keeps looking for peers,
+ * and all Services are replanned when it finds them.
  */
 import { Asker, type AskerOptions } from '../../../l2/asker.ts'
 import type { Claim } from '../../../l2/claims.ts'
@@ -14,9 +14,15 @@ import type { Log } from '../../../lib/log.ts'
 
 export type LookoutOptions = Readonly<{
   responder: Pick<Responder, 'set' | 'has'>
-  /** Addresses of Nodes that should have a speaker, if this speaker is in a ring with none of them; otherwise empty. */
+  /**
+   * Returns the addresses of the Nodes that should run a speaker if this speaker reaches none of them, and otherwise an
+   * empty list.
+   */
   unreached(): readonly string[]
-  /** Whether a reply for this address of a Node may come from the Node itself. A router with proxy ARP answers for dead Nodes. */
+  /**
+   * Returns whether a reply from `mac` for a Node's address may come from the Node itself. A router with proxy ARP also
+   * replies for dead Nodes.
+   */
   mayBeNode(ip: string, mac: string): boolean
   links(): AskerOptions['links']
   selectSource: AskerOptions['selectSource']
@@ -26,28 +32,35 @@ export type LookoutOptions = Readonly<{
 }>
 
 const MOST_MS = 10_000
-/** Time limit for each of two answers. It is short if a node seems dead: clients wait, and live nodes answer faster. */
+/**
+ * Timeout for each of the two probes per address. The urgent timeout applies when a node appears to have failed:
+ * clients are waiting, and live nodes reply faster than that.
+ */
 const PATIENCE_MS = 50
 const URGENT_PATIENCE_MS = 5
-/** Questions that are sent before the event loop gets its turn: some 2 ms. */
+/** Maximum number of probes sent before yielding to the event loop, which takes about 2 ms. */
 const MOST_AT_ONCE = 64
 
-/** The search in the first 10 s of a time in which this speaker is alone. */
+/** The probing state during the first 10 s of a period of isolation. */
 type Look = {
-  /** Of the unreached Nodes: their IP addresses, and their MAC addresses on our links. */
+  /** The IP addresses of the unreachable Nodes, and their MAC addresses on the local links. */
   readonly nodes: ReadonlySet<string>
   readonly macs: Set<string>
   readonly inquiry: Inquiry
   readonly asker: Asker
-  /** Another node seems to have died, so clients wait. */
+  /** Whether another node appears to have failed, so that clients are waiting. */
   readonly isUrgent: boolean
   readonly untilMs: number
   isAnswered: boolean
 }
 
+/**
+ * Defers Layer 2 announcements of an isolated speaker until ARP/NDP probes show that no other cluster node owns the
+ * address.
+ */
 export class Lookout {
   readonly #options: LookoutOptions
-  /** Claims of Services, until it is known that no other node answers for them. */
+  /** Claims by Service key, deferred until it is known that no other node replies for their addresses. */
   readonly #held = new Map<string, readonly Claim[]>()
   #isAlone = false
   #look: Look | null = null
@@ -59,7 +72,10 @@ export class Lookout {
     this.#options = options
   }
 
-  /** Replaces the claims of a Service, as the responder's `set` does: now, or when no other node answers for them. */
+  /**
+   * Replaces a Service's claims, like the responder's `set`. While this speaker is isolated, new addresses are deferred
+   * until no other node replies for them.
+   */
   set(service: string, claims: readonly Claim[]): void {
     const fresh = this.#look ? claims.filter(({ ip }) => !this.#options.responder.has(ip)) : []
     if (fresh.length === 0) return this.#pass(service, claims)
@@ -68,7 +84,7 @@ export class Lookout {
     this.#arm(0)
   }
 
-  /** Call this when members were found or lost, before Services are planned for that. */
+  /** Starts or stops probing. Call it when members are found or lost, before Services are replanned. */
   membersChanged(): void {
     const unreached = this.#options.unreached()
     const isAlone = unreached.length > 0
@@ -78,13 +94,13 @@ export class Lookout {
     if (isAlone) this.#begin(unreached)
   }
 
-  /** Resolves when no claim is held back. */
+  /** Resolves when no claim is deferred. */
   async claimed(): Promise<void> {
     if (this.#held.size > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve))
     this.#hasBegun = true
   }
 
-  /** Ends the search. Claims that are held back stay so until they are set again. */
+  /** Stops probing. Deferred claims stay deferred until they are set again. */
   close(): void {
     this.#timer?.cancel()
     this.#look?.asker.close()
@@ -130,7 +146,8 @@ export class Lookout {
     for (const question of questions) asker.ask(question)
     if (nowMs >= untilMs) return this.#giveUp()
     const isFree = inquiry.size < asked && this.#passFree()
-    // A few of the thousands of addresses of a dead speaker are enough: a live one would answer for them.
+    // A sample of a dead speaker's thousands of addresses is enough, because a live speaker would have replied for
+    // them.
     if (isFree && isUrgent && !look.isAnswered) {
       this.close()
       this.#passFree()
@@ -164,7 +181,7 @@ export class Lookout {
     this.#passFree()
   }
 
-  /** Claims all addresses for which nobody answers. Returns whether there were any. */
+  /** Applies the deferred claims for which no other node replies. Returns whether there were any. */
   #passFree(): boolean {
     const before = this.#held.size
     const isAsked = ({ ip }: Claim): boolean => this.#look?.inquiry.has(ip) ?? false

@@ -11,18 +11,18 @@ const member = (number: number, state: MemberView['state']): MemberView => {
   return { name: `node${number}`, ...at, meta: new Uint8Array(0), state, incarnation: 1, sinceMs: 0 }
 }
 
-/** How it is watched, at this port; null: not at all. */
+/** Builds the BFD endpoint of a member. Port 0 returns null, for a member without BFD. */
 const watchedAt = ({ name, address }: MemberView, port = 7947): Watched | null =>
   port === 0 ? null : { name, address, port, start: `start of ${name}` }
 
 const hear = (lost: LostMembers, one: MemberView, port?: number): void => lost.heard(one, watchedAt(one, port))
 
 const STATES: [string, MemberView['state'][], number, boolean][] = [
-  ['a dead member is looked for', ['alive', 'dead'], 7947, true],
-  ['one that is back is not', ['dead', 'alive'], 7947, false],
-  ['a suspect still counts as there', ['suspect'], 7947, false],
-  ['one that has left in peace is not looked for', ['left'], 7947, false],
-  ['nor one that was never watched', ['dead'], 0, false],
+  ['LostMemberTracker keeps a BFD session to a dead member', ['alive', 'dead'], 7947, true],
+  ['LostMemberTracker forgets a dead member that is alive again', ['dead', 'alive'], 7947, false],
+  ['LostMemberTracker does not track a suspected member', ['suspect'], 7947, false],
+  ['LostMemberTracker does not track a member that left gracefully', ['left'], 7947, false],
+  ['LostMemberTracker does not track a dead member without BFD', ['dead'], 0, false],
 ]
 for (const [name, states, port, expected] of STATES) {
   test(name, () => {
@@ -33,7 +33,7 @@ for (const [name, states, port, expected] of STATES) {
   })
 }
 
-test('who was where no speaker is any more is not looked for', () => {
+test('LostMemberTracker forgets a member whose address discovery no longer returns', () => {
   const lost = new LostMembers()
   hear(lost, member(1, 'dead'))
   hear(lost, member(2, 'dead'))
@@ -41,7 +41,7 @@ test('who was where no speaker is any more is not looked for', () => {
   assert.deepEqual([lost.get('node1'), lost.get('node2')?.address], [undefined, '10.0.0.2'])
 })
 
-test('where another one lives nobody is looked for, and of two that were at one address the last', () => {
+test('LostMemberTracker keeps only the latest member per address, and none at the address of a live member', () => {
   const lost = new LostMembers()
   hear(lost, { ...member(1, 'dead'), sinceMs: 5 })
   hear(lost, { ...member(2, 'dead'), address: '10.0.0.1', sinceMs: 4 })
@@ -53,7 +53,7 @@ test('where another one lives nobody is looked for, and of two that were at one 
   assert.equal(lost.get('node1'), undefined)
 })
 
-test('no more than 1,024 are looked for, the last ones, whatever names are invented', () => {
+test('LostMemberTracker keeps only the 1,024 most recent members when names are forged', () => {
   const lost = new LostMembers()
   for (let count = 0; count < 3_000; count++) {
     const place = { address: `10.${count >> 8}.${count & 255}.1`, sinceMs: count }
@@ -62,7 +62,7 @@ test('no more than 1,024 are looked for, the last ones, whatever names are inven
   assert.deepEqual([lost.get('invented1975'), lost.get('invented1976')?.address], [undefined, '10.7.184.1'])
 })
 
-test('of two halves of a large ring each node looks for some of the other, and is looked for by the same', () => {
+test('LostMemberTracker selects symmetric BFD peers across the two halves of a partitioned memberlist', () => {
   const names = Array.from({ length: 50 }, (_, number) => `node${number}`)
   const halves = [names.slice(0, 25), names.slice(25)] as const
   const sought = new Map<string, string[]>()

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Members that were declared dead but may only be cut off from us. gossip tells the dead nothing after a while, and
- * then forgets them. The watch keeps looking for them, so that two halves of a ring find each other as soon as packets
- * pass again. Both halves know whom to look for: the members that would watch each other if all were alive.
+ * Tracks members that were declared dead but may only be partitioned from this node. Gossip stops contacting dead
+ * members after a while and then forgets them. The BFD mesh keeps sessions to them, so that a partition heals as soon
+ * as packets pass again. Both sides select the same pairs: the members that would be mesh peers if all were alive.
  */
 
 import type { Watched } from '../../../bfd/watches.ts'
@@ -12,29 +12,34 @@ import type { SocketAddress } from '../../../lib/sockets.ts'
 import { decodeMetadata } from './ring-metadata.ts'
 import { watchPeers } from './watch-peers.ts'
 
-/** Where the member was, how it is watched, and since when it is dead. */
+/** A lost member's memberlist address, its BFD endpoint, and the time at which it was declared dead. */
 type Place = SocketAddress & Readonly<{ watched: Watched; sinceMs: number }>
 
-/** Half of a ring of two thousand members; more must be made up. */
+/** Maximum number of lost members to track: half of a 2,000-member cluster. Any more must be forged. */
 const MOST_LOST = 1024
 
+/** Remembers dead members, so that BFD sessions to them can detect when a partition heals. */
 export class LostMembers {
   readonly #places = new Map<string, Place>()
 
-  /** Takes the state of a member, which may be dead or alive or have left. `watched` is null if it has no watch. */
+  /**
+   * Tracks a member if it is dead, and forgets it in any other state. `meshPeer` is null if the member does not run
+   * BFD.
+   */
   heard({ name, address, port, state, sinceMs }: MemberView, watched: Watched | null): void {
     if (state !== 'dead' || !watched) this.#places.delete(name)
     else remember(this.#places, { key: name, value: { address, port, watched, sinceMs }, most: MOST_LOST })
   }
 
-  /** The address of a lost member; undefined if the member is not lost. */
+  /** Returns the memberlist address of a lost member, or undefined if the member is not lost. */
   get(name: string): SocketAddress | undefined {
     return this.#places.get(name)
   }
 
   /**
-   * Lost members that `self` should watch in addition to the live ones. Of several at one address only the last counts:
-   * a machine that crashed is often replaced by one with another name.
+   * Returns the lost members with which `self` should keep a BFD session in addition to the live ones. Of several
+   * members at one address, only the most recent is kept, because a crashed machine is often replaced under another
+   * name.
    */
   toWatch(self: string, live: ReadonlyMap<string, Readonly<{ address: string }>>): Watched[] {
     if (this.#places.size === 0) return []
@@ -47,14 +52,14 @@ export class LostMembers {
     return names.flatMap((name) => this.#places.get(name)?.watched ?? [])
   }
 
-  /** Forgets lost members that are at none of these addresses, where speakers are known to be. */
+  /** Forgets the lost members whose address is not among the discovered speaker addresses. */
   keepAt(peers: readonly SocketAddress[]): void {
     const known = new Set(peers.map(({ address }) => address))
     for (const [name, { address }] of this.#places) if (!known.has(address)) this.#places.delete(name)
   }
 }
 
-/** Where a member is watched, and as which process; null if it has no watch. */
+/** Returns a member's BFD endpoint and instance ID from its metadata, or null if it does not run BFD. */
 export function watchedOf({ name, address, meta }: MemberView): Watched | null {
   const { watchPort: port = 0, start = '' } = decodeMetadata(meta) ?? {}
   return port > 0 ? { name, address, port, start } : null

@@ -65,9 +65,9 @@ const HEADS = '  NAME    ADDRESS    STATE  INCARNATION  WATCH  SPEAKER\n'
 const NOTHING = 'MEMBERS\n  none\n\nLEADERS\n  none\n\n'
 
 const CASES: readonly [string, unknown, string][] = [
-  ['a ring', RING, PRINTED],
+  ['a response with a memberlist', RING, PRINTED],
   [
-    'no ring: members are Nodes',
+    'a response without a memberlist, listing the Nodes',
     {
       ring: false,
       settings: null,
@@ -79,25 +79,26 @@ const CASES: readonly [string, unknown, string][] = [
     },
     `${NONE}MEMBERS\n${HEADS}  node-1  192.0.2.1  -\n  node-2             -\n\nLEADERS\n  none\n\n`,
   ],
-  ['nothing that is known', { ring: true, members: 'x', leaders: 3 }, NOTHING],
-  ['no document', null, NONE + NOTHING],
+  ['a response with fields of the wrong type', { ring: true, members: 'x', leaders: 3 }, NOTHING],
+  ['a null response', null, NONE + NOTHING],
   [
-    'rows of another form',
+    'a response with malformed rows',
     { ring: true, members: [7], leaders: [null, { ip: 'x' }] },
     'MEMBERS\n  NAME  ADDRESS  STATE  INCARNATION  WATCH  SPEAKER\n\n\nLEADERS\n  ADDRESS  SERVICE  LEADER\n                    nobody\n  x                 nobody\n\n',
   ],
 ]
 for (const [name, document, expected] of CASES) {
-  test(`tables of ${name}`, () => assert.equal(membersText(document).replaceAll(/ +$/gm, ''), expected))
+  test(`formatMemberTables renders ${name}`, () =>
+    assert.equal(membersText(document).replaceAll(/ +$/gm, ''), expected))
 }
 
-test('a member cannot write to the terminal', () => {
+test('formatMemberTables replaces terminal escape sequences in member names', () => {
   const text = membersText({ ring: true, members: [member('\u001b[2Jnode', '192.0.2.1')], leaders: [] })
   assert.ok(text.includes('\u{fffd}[2Jnode'))
   assert.ok(!text.includes('\u001b'))
 })
 
-test('any document has its tables', () => {
+test('formatMemberTables renders both tables for any JSON value', () => {
   const list = fc.array(fc.oneof(fc.jsonValue(), fc.record({ name: fc.string(), ip: fc.string(), port: fc.double() })))
   const document = fc.record({ ring: fc.jsonValue(), settings: fc.jsonValue(), members: list, leaders: list })
   fc.assert(
@@ -114,7 +115,7 @@ after(() => rmSync(scratch, { recursive: true }))
 
 const nothing = () => ({})
 
-/** Runs `work` while a speaker with this document listens on the local socket of the directory. */
+/** Runs `work` while a fake speaker serves this `members` response on the local admin socket. */
 async function whileTold<T>(document: MembersDocument, program: string, work: () => Promise<T>): Promise<T> {
   const documents: Documents = {
     state: nothing,
@@ -133,7 +134,7 @@ async function whileTold<T>(document: MembersDocument, program: string, work: ()
   }
 }
 
-test('what the speaker of this machine knows is printed', async () => {
+test('printMembers prints the members of the local speaker, and fails if no speaker is running', async () => {
   const program = `test-${process.pid}`
   let text = ''
   await whileTold(RING, program, () => printMembers({ program, runDirectory: scratch }, (more) => (text += more)))
@@ -147,7 +148,7 @@ test('what the speaker of this machine knows is printed', async () => {
 
 const METALLB = join(import.meta.dirname, '../../../../bin/metallb')
 
-test('`metallb speaker --memberlist-debug` needs no name of a Node, prints the tables alone, and ends', async () => {
+test('`metallb speaker --memberlist-debug` prints only the tables and exits, without requiring a node name', async () => {
   const argv = ['speaker', '--memberlist-debug', '--run-dir', scratch]
   const run = () => promisify(execFile)(METALLB, argv, { env: { ...process.env, METALLB_NODE_NAME: '' } })
   const { stdout, stderr } = await whileTold(RING, 'speaker', run)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `speaker --memberlist-debug`: prints the members and leaders that the speaker on this machine knows. */
+/**
+ * Implements `speaker --memberlist-debug`, which prints the members and address leaders known to the speaker on this
+ * machine.
+ */
 import { Fault } from '../../../lib/fault.ts'
 import { compareIp, parseIp } from '../../../lib/ip.ts'
 import { writeText } from '../../../lib/output.ts'
@@ -7,14 +10,14 @@ import { fieldAt, isRecord, listAt, parsedJson, textAt } from '../../../lib/unch
 import { type Row, section } from '../../daemon/text-table.ts'
 import { askLocal } from '../../listeners/ask-local.ts'
 
-/** The document `members` of a speaker. */
+/** Response of the speaker's `members` admin API endpoint. */
 export type MembersDocument = Readonly<{
-  /** Whether there is a member list. Without one, `members` are the Nodes, in state `-`. */
+  /** Whether the memberlist is enabled. If it is not, `members` lists the Nodes with state `-`. */
   ring: boolean
-  /** Its settings as text (ringSettings); null without a member list. */
+  /** The memberlist settings formatted for display, or null if the memberlist is disabled. */
   settings: Readonly<Record<string, string | number>> | null
   members: readonly MemberRow[] | Generator<MemberRow>
-  /** The members that take part in the election here. A speaker that still starts does not. */
+  /** The members that take part in elections as seen from this node. Speakers that are still starting are excluded. */
   announcing?: readonly string[]
   leaders: readonly LeaderRow[] | Generator<LeaderRow>
 }>
@@ -25,16 +28,19 @@ export type MemberRow = Readonly<{
   port: number
   state: string
   incarnation: number
-  /** `metallb-ts` and its version, or `memberlist` for another program, such as MetalLB's speaker. */
+  /** `metallb-ts` and its version, or `memberlist` for another implementation, such as MetalLB's speaker. */
   speaker: string
-  /** State of our watch on the member; '' if it should have none. */
+  /** State of the local BFD session with the member, or '' if no session is expected. */
   watch: 'up' | 'down' | 'off' | ''
 }>
 
-/** Null: no node answers for the address. */
+/** The Layer 2 leader of one Service address. `leader` is null if no node announces the address. */
 export type LeaderRow = Readonly<{ ip: string; service: string; leader: string | null }>
 
-/** Asks the speaker and prints. Throws Fault `noDaemon` if none answers, and `refused` if the answer is unusable. */
+/**
+ * Queries the local speaker and prints its members and address leaders. Throws OperationalError `noDaemon` if no
+ * speaker responds, and `refused` if the response is invalid.
+ */
 export async function printMembers(
   daemon: Readonly<{ program: string; runDirectory: string }>,
   write: (text: string) => void = toStdout,
@@ -44,13 +50,13 @@ export async function printMembers(
   write(membersText(document))
 }
 
-/** Ends without an error when the reader closes our output early (`| head`). */
+/** Writes text to stdout, and exits without an error if the reader closes the pipe early (`| head`). */
 function toStdout(text: string): void {
   process.stdout.on('error', () => process.exit())
   writeText(text)
 }
 
-/** The document as tables. Fields that a speaker of another version does not send stay empty. */
+/** Formats a `members` response as tables. Fields that a speaker of another version does not send are left empty. */
 export function membersText(document: unknown): string {
   const members = listAt(document, 'members').map(memberRow)
   const leaders = listAt(document, 'leaders').toSorted(byAddress).map(leaderRow)
@@ -84,7 +90,7 @@ function leaderRow(one: unknown): Row {
   return [textAt(one, 'ip'), textAt(one, 'service'), textAt(one, 'leader') || 'nobody']
 }
 
-/** '' also for 0, which means that there is nothing to tell. */
+/** Formats a numeric field. Returns '' if it is missing or 0, which means not applicable. */
 function numberAt(value: unknown, field: string): string {
   const found = fieldAt(value, field)
   return typeof found === 'number' && found !== 0 ? String(found) : ''

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The members of the ring and the leader of each address, as this speaker knows them. */
+/**
+ * Builds the admin API response that lists the memberlist members and the leader of each address, as seen by this
+ * speaker.
+ */
 
 import type { SpeakerView } from '../speaker-view.ts'
 import type { MemberRow, MembersDocument } from './memberlist-debug.ts'
@@ -7,7 +10,10 @@ import type { Ring } from './ring.ts'
 import { type RingConfig, ringSettings } from './ring-config.ts'
 import { decodeMetadata } from './ring-metadata.ts'
 
-/** `membership` is null if every Node counts as having a live speaker. */
+/**
+ * Builds the response of the `members` admin API endpoint. `membership` is null if the memberlist is disabled, in which
+ * case every Node is listed as a member.
+ */
 export function membersDocument(
   view: Pick<SpeakerView, 'members' | 'leaders' | 'node'>,
   membership: Readonly<{ ring: Ring; config: RingConfig }> | null,
@@ -30,7 +36,7 @@ export function membersDocument(
   return { ring: true, settings: ringSettings(config), members: byName, announcing: [...view.members()], leaders }
 }
 
-/** Translates a state of RFC 5880. */
+/** Maps a BFD session state (RFC 5880) to `up` or `down`, or to `off` if there is no session. */
 function watchWord(state: string | null): MemberRow['watch'] {
   if (state === null) return 'off'
   return state === 'Up' ? 'up' : 'down'

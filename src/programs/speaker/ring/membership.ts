@@ -4,29 +4,35 @@ import type { Model } from '../../../model/model.ts'
 import type { Planned } from '../planned.ts'
 import type { RingView } from './ring-view.ts'
 
-/** The other speakers, as the Speaker sees them. */
+/** The interface through which the speaker's reconciler observes and coordinates with its peer speakers. */
 export interface Membership {
-  /** Passes the claims of this node to the responder: at once, unless other nodes may still answer for them. */
+  /**
+   * Passes this node's claims to the ARP/NDP responder. They are deferred while other nodes may still reply for the
+   * addresses.
+   */
   readonly claims: Pick<Responder, 'set'>
-  /** The listener is called when something that decides announcements may have changed. */
+  /** Registers a listener that is called when a membership change may affect announcements. */
   onChange(listener: () => void): void
-  /** Null while it is not known; then nothing must be planned. */
+  /** Returns the current member view, or null while the members are unknown and nothing may be planned. */
   view(): RingView | null
-  /** Services whose health gate has had another effect since the last call. */
+  /** Returns and clears the Services whose health check results have changed since the last call. */
   takeRechecked(): readonly string[]
-  /** Searches for the others. Resolves soon, even if it finds none. */
+  /** Joins the memberlist. Resolves promptly even if no peer is found. */
   join(): Promise<void>
-  /** Resolves when the responder has all claims. */
+  /** Resolves when all deferred claims have been passed to the responder. */
   claimed(): Promise<void>
-  /** Call this when all our Services are planned. */
+  /** Publishes that this node is announcing. Call it once all Services are planned. */
   announces(): void
-  /** Takes a Service after it was planned. */
+  /** Receives the plan of a Service after it is computed. */
   planned(planned: Planned): void
-  /** Takes a changed configuration. */
+  /** Applies a changed configuration. */
   configured(model: Model): void
-  /** Catches up after a time in which the process did not run. */
+  /** Resyncs with the memberlist after a process pause. */
   resync(): Promise<void>
-  /** Lets others take over this number of Services while this node still answers. */
+  /**
+   * Leaves the memberlist, and waits long enough for peers to take over `serviceCount` Services while this node still
+   * replies.
+   */
   leave(services: number): Promise<void>
   close(): void
 }

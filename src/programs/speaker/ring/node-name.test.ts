@@ -9,13 +9,17 @@ import { type Bearer, hasName, NodeName } from './node-name.ts'
 const FIRST: Bearer = { address: '10.0.0.1', incarnation: 5, announces: true }
 
 const ORDERS: readonly (readonly [string, Partial<Bearer>, Partial<Bearer>])[] = [
-  ['who announces, whatever its clock says', { incarnation: 9 }, { incarnation: 5, announces: false }],
-  ['who began earlier', { address: '10.0.0.9' }, { incarnation: 6 }],
-  ['who began earlier, of two that announce nothing yet', { announces: false }, { announces: false, incarnation: 6 }],
-  ['the lower address, of two that began together', {}, { address: '10.0.0.2' }],
+  ['the speaker that announces, regardless of start time', { incarnation: 9 }, { incarnation: 5, announces: false }],
+  ['the speaker that started earlier', { address: '10.0.0.9' }, { incarnation: 6 }],
+  [
+    'the speaker that started earlier if neither announces yet',
+    { announces: false },
+    { announces: false, incarnation: 6 },
+  ],
+  ['the lower address if both started at the same time', {}, { address: '10.0.0.2' }],
 ]
 for (const [name, one, other] of ORDERS) {
-  test(`of two with one name it stays with ${name}`, () => {
+  test(`winsNameConflict gives the node name to ${name}`, () => {
     const [a, b] = [
       { ...FIRST, ...one },
       { ...FIRST, ...other },
@@ -24,7 +28,9 @@ for (const [name, one, other] of ORDERS) {
   })
 }
 
-/** A speaker that started at 5 and announces. Its actions are recorded, with their times. */
+/**
+ * Creates a detector for an announcing speaker with incarnation 5 by default. Its calls are recorded with timestamps.
+ */
 function rig({ isThere, joinedAt = 5 }: Readonly<{ isThere: boolean; joinedAt?: number }>) {
   const clock = new SimClock()
   const notes: string[] = []
@@ -54,7 +60,7 @@ function rig({ isThere, joinedAt = 5 }: Readonly<{ isThere: boolean; joinedAt?: 
 
 const OTHER: Namesake = { address: '10.0.0.1', port: 7946, incarnation: 3, meta: new Uint8Array(0) }
 
-test('a machine that was there before has the name: that is said, with both addresses', async () => {
+test('NameConflictDetector reports and logs a conflict once when an older machine has the node name', async () => {
   const { name, notes } = rig({ isThere: true })
   assert.equal(await name.isTaken(), false)
   name.told(OTHER)
@@ -65,7 +71,7 @@ test('a machine that was there before has the name: that is said, with both addr
   assert.equal(await name.isTaken(), false)
 })
 
-test('nobody is there: it was an earlier life of ours, and others hear that it is over', async () => {
+test('NameConflictDetector replaces the entry of a previous instance that does not respond', async () => {
   const { clock, name, notes } = rig({ isThere: false })
   name.told(OTHER)
   assert.equal(await name.isTaken(), false)
@@ -73,7 +79,7 @@ test('nobody is there: it was an earlier life of ours, and others hear that it i
   assert.deepEqual(notes, ['0 ask 10.0.0.1', '0 replace', '1000 resync'])
 })
 
-test('somebody who sends old packets again and again makes us ask every 10 s, and say it once a minute', async () => {
+test('NameConflictDetector probes every 10 s and replaces once a minute when old packets are replayed', async () => {
   const { clock, name, notes } = rig({ isThere: false })
   for (let second = 0; second < 90; second++) {
     for (let time = 0; time < 10; time++) name.told(OTHER)
@@ -84,7 +90,7 @@ test('somebody who sends old packets again and again makes us ask every 10 s, an
   assert.equal(count('replace'), 2)
 })
 
-test('a machine that began later is told that the name is ours', async () => {
+test('NameConflictDetector keeps the node name and resyncs when the other machine started later', async () => {
   const { clock, name, notes } = rig({ isThere: true, joinedAt: 2 })
   name.told(OTHER)
   assert.equal(await name.isTaken(), false)

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks whether another machine has the name of our node. A copied machine keeps the name of the original, and two
- * speakers with one name would both answer for that node. Members tell the address at which they know our name. Another
- * address than ours may be from an earlier life of this node whose end they have not noticed, so the speaker there must
- * answer first.
+ * Detects node name conflicts. A cloned machine keeps the name of the original, and two speakers with the same name
+ * would both announce that node's addresses. Members report the address at which they know this node's name. A
+ * different address may belong to a previous instance of this node whose death they have not noticed, so it is a
+ * conflict only if the speaker there responds to a probe.
  */
 import type { Gossip, Namesake } from '../../../gossip/session.ts'
 import type { Clock } from '../../../lib/clock.ts'
@@ -12,15 +12,15 @@ import type { SocketAddress } from '../../../lib/sockets.ts'
 import { supervise } from '../../../lib/supervise.ts'
 import { decodeMetadata } from './ring-metadata.ts'
 
-/** A speaker with this name. */
+/** A speaker that claims this node's name in the memberlist. */
 export type Bearer = Readonly<{ address: string; incarnation: number; announces: boolean }>
 
 export type NodeNameOptions = Readonly<{
   node: string
-  /** This speaker, as others know it now. */
+  /** Returns this speaker as its peers currently see it. */
   own(): Bearer
   gossip(): Pick<Gossip, 'hasNamesakeAt' | 'join' | 'replace' | 'resync'>
-  /** Called when another machine has the name. */
+  /** Called when another machine wins the name. */
   onTaken(): void
   clock: Clock
   log: Log
@@ -31,6 +31,7 @@ const AGAIN_MS = 1000
 const LATER_MS = 10_000
 const SELDOM_MS = 60_000
 
+/** Verifies reports that another machine uses this node's name, and decides which of the two keeps it. */
 export class NodeName {
   readonly #options: NodeNameOptions
   #check: Promise<boolean> | null = null
@@ -41,19 +42,22 @@ export class NodeName {
     this.#options = options
   }
 
-  /** Takes a report that our name is at another address. */
+  /**
+   * Starts verifying a report that this node's name is in use at another address, unless a check is already in
+   * progress.
+   */
   told(other: Namesake): void {
     if (this.#check) return
     this.#check = this.#look(other)
     supervise('looking for a machine of the same name', this.#check)
   }
 
-  /** Whether another machine has the name, by what was reported so far. */
+  /** Resolves to whether another machine holds this node's name, based on the reports so far. */
   async isTaken(): Promise<boolean> {
     return (await this.#check) ?? false
   }
 
-  /** Forgets the last report. */
+  /** Discards the result of the last check. */
   forget(): void {
     this.#check = null
   }
@@ -75,7 +79,10 @@ export class NodeName {
     return false
   }
 
-  /** Tells the other one about us, which it may not know. Members that still confuse the two report it again. */
+  /**
+   * Joins the conflicting nodes, which may not know this one, and resyncs. Members that still confuse the two report
+   * the conflict again.
+   */
   async #tell(namesakes: readonly SocketAddress[]): Promise<void> {
     const { gossip } = this.#options
     await gossip().join(namesakes)
@@ -83,7 +90,8 @@ export class NodeName {
   }
 
   /**
-   * Replaces the other one. Seldom, since the report may be old, and two that are cut off must not fight. True: done.
+   * Replaces the other node's memberlist entry with this node's, and returns whether it did. It is rate-limited,
+   * because the report may be stale and two partitioned nodes must not keep replacing each other.
    */
   #replace(other: Namesake): boolean {
     const nowMs = this.#options.clock.monotonicMs()
@@ -106,8 +114,8 @@ export class NodeName {
 }
 
 /**
- * Whether `one` keeps the name. A speaker that answers for addresses does, then the one that started earlier. If both
- * started together, the lower address decides, so that both get the same result.
+ * Returns whether `candidate` keeps a node name that `other` also claims. A speaker that announces wins, then the one
+ * that started earlier. The lower address breaks ties, so that both sides reach the same result.
  */
 export function hasName(one: Bearer, other: Bearer): boolean {
   if (one.announces !== other.announces) return one.announces

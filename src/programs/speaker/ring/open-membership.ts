@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Opens the ring of a running speaker on this machine's network, and the health gates that it tells about. */
+/**
+ * Creates and wires the speaker's membership components: the memberlist, the BFD failure detector, the split-brain
+ * guard, failback and the health checks whose results it publishes.
+ */
 import type { Finding } from '../../../advice/finding.ts'
 import { Watches } from '../../../bfd/watches.ts'
 import { type Gossip, openGossip } from '../../../gossip/session.ts'
@@ -42,38 +45,38 @@ import { startWatchdog } from './watchdog.ts'
 export type MembershipOptions = Readonly<{
   config: RingConfig
   node: string
-  /** Finds other speakers. */
+  /** Creates the discovery that finds peer speakers. */
   discover: (place: DiscoveryPlace) => Discovery
   links: Links
-  /** This node cannot answer on Layer 2. */
+  /** Whether this node is unable to reply to ARP/NDP. */
   mute: boolean
   excludeInterfaces: readonly NamePattern[]
   probeSources: Pick<ProbeSources, 'select'>
-  /** --health-check-annotation */
+  /** Value of --health-check-annotation. */
   probesAnyPort: boolean
-  /** --drain-on-cordon */
+  /** Value of --drain-on-cordon. */
   drainOnCordon: boolean
-  /** --l2-failback; unset: immediate. */
+  /** Value of --l2-failback. By default, failback is immediate. */
   failback?: FailbackTime
-  /** --prefer-ready-endpoints; unset: true. */
+  /** Value of --prefer-ready-endpoints, true by default. */
   prefersReady?: boolean
   log: Log
-  /** While there are other members, it answers only as long as this program runs normally. */
+  /** The ARP/NDP responder. While there are other members, a watchdog stops it if the event loop stalls. */
   responder: Responder
   /** Catches up with the Kubernetes objects after a link outage; see `ObjectSource.refresh`. */
   refreshObjects(): Promise<void>
-  /** Unset: this machine. */
+  /** System dependencies that tests replace. Defaults to the real clock and network. */
   surroundings?: Surroundings
 }>
 
-/** What a membership uses of its machine. */
+/** The system dependencies of the speaker's membership: clock, network, randomness and native fast path. */
 export type Surroundings = Readonly<{
   clock: Clock
   network: Network
   random(): number
   openReflex(): BfdReflex
   openAnswerPort: LookoutOptions['openPort']
-  /** Unset: probes use HTTP. */
+  /** Creates the health check probe. Defaults to an HTTP probe. */
   openProbe?: HealthGatesOptions['openProbe']
 }>
 
@@ -82,17 +85,20 @@ export type OpenMembership = Membership &
     ring: Ring
     config: RingConfig
     linkMonitor: Pick<LinkMonitor, 'isDetectionSuspended'>
-    /** Has a message if the failure detector is off because another program uses its port. */
+    /** Contains a message if the BFD failure detector is disabled because another process uses its port. */
     portConflicts: readonly string[]
-    /** Null: a node that comes back takes its addresses at once. */
+    /** The failback controller, or null if a returning node takes its addresses back immediately. */
     failback: Failback | null
-    /** The listener gets the Events about Services, which are otherwise logged. */
+    /** Sets the listener that receives Events about Services. Without it, they are logged. */
     onEvent(listener: (event: EventWrite) => void): void
-    /** The listener gets what is wrong with the health checks of Services. */
+    /** Sets the listener that receives findings about misconfigured health checks. */
     onFindings(listener: (findings: readonly Finding[]) => void): void
   }>
 
-/** Binds the sockets of the ring and of the watch. Throws a Fault if those of the ring cannot be bound. */
+/**
+ * Creates the speaker's membership components, and binds the gossip and BFD sockets. Throws OperationalError if the
+ * gossip sockets cannot be bound.
+ */
 export async function openMembership(options: MembershipOptions): Promise<OpenMembership> {
   const { config, node, responder, probesAnyPort, drainOnCordon, log } = options
   const surroundings = options.surroundings ?? thisMachine()
@@ -109,7 +115,8 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
   const late = { nodes: () => nodes, hosts: () => hosts, linkMonitor: () => linkMonitor }
   const { ring, gossip } = await openRing(options, { ...surroundings, ...late, ...hooks, reflex })
   const failback = openFailback(ring, { node, clock, failback: options.failback ?? 0 })
-  // It subscribes to the links first, so that failure detection is suspended before anything else reacts to an outage.
+  // The monitor subscribes to the links first, so that failure detection is suspended before anything else reacts to an
+  // outage.
   const linkMonitor: LinkMonitor = createLinkMonitor(options, { ring, gossip, clock, failback })
   ring.say({ prefersReady: options.prefersReady ?? true })
   log.info('the ring of speakers is set up', { event: 'ringSettings', details: ringSettings(config) })
@@ -125,7 +132,8 @@ export async function openMembership(options: MembershipOptions): Promise<OpenMe
   const linkMetadata = publishLinkMetadata(options, ring)
   const drain = new DrainSteps(clock, (step) => {
     ring.sayDrain(step)
-    // Others have announced our addresses meanwhile. If this node never stopped answering, it has no news to announce.
+    // Peers have announced this node's addresses in the meantime. If this node never stopped replying, nothing else
+    // would trigger gratuitous ARP.
     if (!step.drained) responder.announceAgain()
   })
   let hasBegun = false
@@ -263,14 +271,17 @@ type Around = Surroundings &
   Readonly<{
     reflex: BfdReflex | null
     nodes(): ReadonlyMap<string, Node>
-    /** All addresses of the Nodes. */
+    /** Returns all addresses of all Nodes. */
     hosts(): ReadonlySet<string>
     linkMonitor(): LinkMonitor
     onRefuted(): void
     onPortConflict(message: string): void
   }>
 
-/** `gossip` returns the current session, which a node name conflict replaces. */
+/**
+ * Creates the speaker list. The returned `getGossip` yields the current gossip session, which is replaced after a node
+ * name conflict.
+ */
 async function openRing(options: MembershipOptions, around: Around): Promise<{ ring: Ring; gossip: () => Gossip }> {
   const { config, node, discover, log } = options
   const { network, clock, random, nodes, hosts, linkMonitor, onRefuted } = around
@@ -296,25 +307,34 @@ async function openRing(options: MembershipOptions, around: Around): Promise<{ r
 }
 
 /**
- * A process that did not run for this time checks what it owns before it answers again. Others may have heard it last
- * one interval before the pause, and may have declared it dead by then. Without a watch that takes them seconds.
+ * Returns the length of a process pause after which the speaker must verify address ownership before it replies again.
+ * Peers may have received its last BFD packet one interval before the pause, and may have declared it dead by then.
+ * Without BFD, that takes them seconds.
  */
 export function pauseLimitMs(config: RingConfig | null): number {
   const watch = config?.watch
   return watch ? Math.min(WITHOUT_WATCH_MS, watch.intervalMs * (watch.detectMult - 1)) : WITHOUT_WATCH_MS
 }
 
-/** Longer than a busy machine's scheduling gaps. */
+/**
+ * Pause threshold without BFD, and the upper limit with it. It is longer than the scheduling gaps of a busy machine.
+ */
 const WITHOUT_WATCH_MS = 1000
 
-/** A member that was lost has published its MAC addresses. For any other Node, only a gateway can be ruled out. */
+/**
+ * Returns whether `mac` may belong to the Node at `ip`. A lost member has published its MAC addresses. For any other
+ * Node, only a gateway's MAC can be ruled out.
+ */
 function mayBeNode(ring: Ring, ip: string, mac: string): boolean {
   const member = ring.members().find(({ address }) => address === ip)
   const published = (member && decodeMetadata(member.meta)?.macs) ?? []
   return published.length > 0 ? published.includes(mac) : (findGatewayByMac(mac) ?? ip) === ip
 }
 
-/** The address of the Node, which probes must reach; that of the ring's family if the Node has both. */
+/**
+ * Returns the Node address that health checks probe. For a dual-stack Node it prefers the IP family of the memberlist
+ * address.
+ */
 function ownAddress(node: Node | undefined, ring: string): string {
   const family = parseIp(ring)?.family
   const found = node?.addresses.find((ip) => ip.family === family) ?? node?.addresses[0]
@@ -325,7 +345,7 @@ function thisMachine(): Surroundings {
   return { clock: systemClock, network: openNetwork(), random: unguessable, openReflex: openBfdReflex, openAnswerPort }
 }
 
-/** 64 bits, as 16 hexadecimal digits. */
+/** Returns a random 64-bit instance ID as 16 hexadecimal digits. */
 function randomStart(random: () => number): string {
   const half = () => Math.floor(random() * 2 ** 32).toString(16)
   return half().padStart(8, '0') + half().padStart(8, '0')
@@ -347,7 +367,7 @@ function openWatches(
       random,
       log,
       ...own,
-      onPaused: () => {}, // the reflex that answers for addresses notices the pause as well, and falls silent
+      onPaused: () => {}, // The ARP/NDP fast path also detects the pause, and suspends its replies.
     })
   } catch (thrown) {
     reflex.close()
@@ -363,7 +383,7 @@ function openWatches(
   }
 }
 
-/** The MTU of the link with this address; 0 if there is none. */
+/** Returns the MTU of the link that has this address, or 0 if there is no such link. */
 function mtuAt(own: string, links: readonly Link[]): number {
   return links.find(({ addresses }) => addresses.some(({ address }) => address === own))?.mtu ?? 0
 }

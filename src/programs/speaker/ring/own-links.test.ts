@@ -5,7 +5,7 @@ import { ETH0 } from '../../../../test/scenarios/peering-world.ts'
 import { formatCidr } from '../../../lib/prefix.ts'
 import { ownLinks } from './own-links.ts'
 
-test('ownLinks reports the network of an on-link route, so that a node with a /128 is a Layer 2 candidate there', () => {
+test('buildLinkMetadata reports the network of an on-link route, so that a node with a /128 is a Layer 2 candidate there', () => {
   const link = { ...ETH0, addresses: [{ address: 'fd00::11', prefixBits: 128 }], onLinkPrefixes: ['fd00::/64'] }
   const { networks } = ownLinks(new Map([['eth0', link]]), { named: new Set(), pools: [] }, { findUnusable: () => [] })
   assert.deepEqual(networks.map(formatCidr), ['fd00::/64'])

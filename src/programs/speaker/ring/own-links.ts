@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a speaker tells the ring about the interfaces of its node, so that all speakers know where clients can reach it. */
+/**
+ * Builds the interface information that a speaker publishes in its memberlist metadata, so that all speakers know where
+ * clients can reach it.
+ */
 import type { Responder } from '../../../l2/responder.ts'
 import { isPlugged } from '../../../l2/scan.ts'
 import { protocolOf } from '../../../lib/neighbors.ts'
@@ -9,18 +12,19 @@ import type { Model } from '../../../model/model.ts'
 import { isInNetwork, type Pool } from '../../../model/pool.ts'
 import type { Metadata } from './ring-metadata.ts'
 
-/** The interfaces that L2Advertisements name, and the pools that they announce. */
+/** The interface names that L2Advertisements list, and the pools that they announce. */
 export type Advertised = Readonly<{ named: ReadonlySet<string>; pools: readonly Pool[] }>
 
-/** What the L2Advertisements of this configuration ask of a node. */
+/** Returns the interface names and pools that the L2Advertisements of a configuration refer to. */
 export function advertisedIn({ l2ByPool, pools }: Model): Advertised {
   const named = new Set([...l2ByPool.values()].flat().flatMap(({ interfaces }) => interfaces))
   return { named, pools: pools.filter(({ name }) => (l2ByPool.get(name) ?? []).length > 0) }
 }
 
 /**
- * `local`: the links that Layer 2 may use, by name. Carriers that concern no advertisement are left out. A speaker tells its
- * networks before they have a pool. Otherwise each speaker would take itself for the only one in the network of a new pool.
+ * Builds the interface fields of this node's memberlist metadata. `local` holds the links that Layer 2 may use, by
+ * name. Carrier state is published only for interfaces that an advertisement lists. Networks are published even before
+ * they have a pool; otherwise every speaker would consider itself the only one in the network of a new pool.
  */
 export function ownLinks(
   local: ReadonlyMap<string, Link>,
@@ -28,7 +32,7 @@ export function ownLinks(
   responder: Pick<Responder, 'findUnusable'>,
 ): Pick<Metadata, 'lacking' | 'unplugged' | 'networks' | 'macs'> {
   const links = [...local.values()]
-  // Clients in a network only reach the node if it answers the protocol of that network on the link.
+  // Clients in a network can reach the node only if it replies to that network's protocol (ARP or NDP) on the link.
   const networks = networksOf(
     links.filter(isPlugged).map((link) => {
       const isAnswered = (address: string) => responder.findUnusable(protocolOf(address), [link.name]).length === 0
@@ -40,7 +44,8 @@ export function ownLinks(
   return {
     lacking: named.difference(local),
     unplugged: named.intersection(new Set(links.flatMap(({ name, carrier }) => (carrier ? [] : [name])))),
-    // The last ones of each list may not fit into the metadata. Answers mostly come from links with an address.
+    // The end of each list may not fit into the metadata, so the important entries come first. Most replies are sent
+    // from links that have an address.
     networks: [...new Set([...networks.filter(hasPool), ...networks])],
     macs: [...new Set([links.filter(({ addresses }) => addresses.length > 0), links].flatMap(macsOf))],
   }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * MetalLB's /etc/metallb/memberlist/config.json, which replaces a preset and has all 19 settings of the member list. As
- * in MetalLB, durations are texts in Go's form and are required; missing numbers and switches are 0 and false.
+ * Parses MetalLB's /etc/metallb/memberlist/config.json, which replaces the preset and holds all 19 memberlist settings.
+ * As in MetalLB, durations are required strings in Go format, and missing numbers and booleans default to 0 and false.
  */
 import type { GossipConfig } from '../../../gossip/config.ts'
 import { isRecord } from '../../../lib/unchecked.ts'
@@ -9,28 +9,34 @@ import { parseDuration } from '../../../model/duration.ts'
 
 export type RingFileReading =
   | Readonly<{ ok: true; gossip: GossipConfig; warnings: readonly string[] }>
-  /** Half a sentence, which follows the name of the file. */
+  /** `error` is a message fragment that follows the file name. */
   | Readonly<{ ok: false; flaw: string }>
 
 const LONGEST = '24h'
 const LONGEST_MS = 24 * 3_600_000
 const MOST = 2 ** 31 - 1
-/** Members send nothing larger by UDP, whatever the file says. */
+/** Upper limit of UDPBufferSize. Members never send a larger UDP datagram, whatever the file specifies. */
 const MOST_UDP = 65_535
 
-/** Reads a time of the ring, in ms; `off` also allows 0. Below 1 ms the process would do nothing else. */
+/**
+ * Parses a memberlist duration in Go format and returns milliseconds, or undefined if it is invalid. The range is 1 ms
+ * to 24 h, because a shorter timer would monopolize the process. With `zero` set to `off`, 0 is accepted too.
+ */
 export function ringDuration(text: string, zero: 'off' | 'refused'): number | undefined {
   const ms = parseDuration(text)
   if (ms === undefined || ms > LONGEST_MS) return undefined
   return ms >= 1 || (ms === 0 && zero === 'off') ? ms : undefined
 }
 
-/** Describes what `ringDuration` accepts. */
+/** Describes the valid memberlist durations, for use in error messages. */
 export function durationWanted(zero: 'off' | 'refused'): string {
   return `a duration such as "10s", from 1ms to ${LONGEST}${zero === 'off' ? ', or "0"' : ''}`
 }
 
-/** Reads the text of the file. As in Go, the case of the keys does not matter. */
+/**
+ * Parses the content of the memberlist config.json into gossip settings and warnings, or returns an error. As in Go,
+ * keys are case-insensitive.
+ */
 export function parseRingFile(text: string): RingFileReading {
   const parsed = parseJson(text)
   if (!parsed.ok) return parsed
@@ -70,7 +76,7 @@ function parseJson(text: string): Readonly<{ ok: true; value: unknown }> | Reado
   }
 }
 
-/** Takes the settings from the file, and collects what is wrong with them. */
+/** Reads typed settings from the parsed file and collects the validation errors. */
 class Knobs {
   readonly #given: Map<string, Readonly<{ name: string; value: unknown }>>
   readonly #missing: string[] = []
@@ -106,7 +112,7 @@ class Knobs {
     return value === true
   }
 
-  /** Call this after all settings were taken: what is left is unknown. */
+  /** Returns the parse result. Call it after reading all settings, because any remaining key is reported as unknown. */
   finish(gossip: GossipConfig): RingFileReading {
     const { length } = this.#missingDurations
     const lacking = `lacks ${this.#missingDurations.join(', ')}, a duration such as "10s"${length > 1 ? ' each' : ''}`
@@ -134,7 +140,7 @@ class Knobs {
 
 const MOST_SHOWN = 60
 
-/** The value as JSON, shortened, since it may be anything. */
+/** Formats an untrusted value as JSON for an error message, truncated to a fixed length. */
 function shown(value: unknown): string {
   const text = JSON.stringify(value)
   return text.length > MOST_SHOWN ? `${text.slice(0, MOST_SHOWN)}…` : text

@@ -18,7 +18,7 @@ const FILE = '/etc/metallb/memberlist/config.json'
 const KEY_FILE = '/etc/ml_secret_key/secretkey'
 const MEMBER = ['--ml-bindaddr=192.0.2.1', '--ml-labels=app=metallb,component=speaker']
 const SECRET = ['--ml-secret-key-path=/etc/ml_secret_key']
-/** The preset LAN, in the form of the file. */
+/** The LAN preset in the format of config.json. */
 const WHOLE: Readonly<Record<string, unknown>> = {
   TCPTimeout: '10s',
   IndirectChecks: 3,
@@ -46,7 +46,7 @@ const without = (...keys: readonly string[]) =>
 type World = Readonly<{
   argv?: readonly string[]
   env?: Readonly<Record<string, string>>
-  /** Path → text, or an Error if the file cannot be read. */
+  /** File contents by path, or an Error for a file that cannot be read. */
   files?: Readonly<Record<string, string | Error>>
   cpuLimitMillicores?: number
 }>
@@ -78,34 +78,59 @@ const file = (content: unknown) => ({ files: { [FILE]: JSON.stringify(content) }
 const warned = (about: string) => [`warn: ${about}`, PLAIN]
 
 const GOSSIP: readonly [string, World, GossipConfig, readonly string[]][] = [
-  ['the flags alone', {}, LAN, [PLAIN]],
+  ['only the required flags', {}, LAN, [PLAIN]],
   ['--ml-wan-config', { argv: [...MEMBER, '--ml-wan-config'] }, WAN, [PLAIN]],
-  ['the whole file', file(WHOLE), LAN, [PLAIN]],
-  ['the file instead of --ml-wan-config', { ...file(WHOLE), argv: [...MEMBER, '--ml-wan-config'] }, LAN, [PLAIN]],
-  ['a knob of the file', file({ ...WHOLE, ProbeInterval: '1m30s' }), { ...LAN, probeIntervalMs: 90_000 }, [PLAIN]],
-  ['a switch of the file', file({ ...WHOLE, DisableTcpPings: true }), { ...LAN, disableTcpPings: true }, [PLAIN]],
-  ['keys in another case', file({ ...without('GossipNodes'), gossipnodes: 9 }), { ...LAN, gossipNodes: 9 }, [PLAIN]],
-  ['an interval that is off', file({ ...WHOLE, PushPullInterval: '0' }), { ...LAN, pushPullIntervalMs: 0 }, [PLAIN]],
+  ['a complete config file', file(WHOLE), LAN, [PLAIN]],
   [
-    'numbers and switches that are missing are 0 and false',
+    'a config file that overrides --ml-wan-config',
+    { ...file(WHOLE), argv: [...MEMBER, '--ml-wan-config'] },
+    LAN,
+    [PLAIN],
+  ],
+  [
+    'a changed duration in the config file',
+    file({ ...WHOLE, ProbeInterval: '1m30s' }),
+    { ...LAN, probeIntervalMs: 90_000 },
+    [PLAIN],
+  ],
+  [
+    'a changed boolean in the config file',
+    file({ ...WHOLE, DisableTcpPings: true }),
+    { ...LAN, disableTcpPings: true },
+    [PLAIN],
+  ],
+  [
+    'config file keys in a different case',
+    file({ ...without('GossipNodes'), gossipnodes: 9 }),
+    { ...LAN, gossipNodes: 9 },
+    [PLAIN],
+  ],
+  [
+    'an interval that is disabled with "0"',
+    file({ ...WHOLE, PushPullInterval: '0' }),
+    { ...LAN, pushPullIntervalMs: 0 },
+    [PLAIN],
+  ],
+  [
+    'missing numbers and booleans, which become 0 and false',
     file(without('IndirectChecks', 'EnableCompression')),
     { ...LAN, indirectChecks: 0, enableCompression: false },
     warned(`${FILE} lacks IndirectChecks, EnableCompression: 0 or false counts, not a default`),
   ],
   [
-    'null is missing',
+    'a null value, which is treated as missing',
     file({ ...WHOLE, GossipNodes: null }),
     { ...LAN, gossipNodes: 0 },
     warned(`${FILE} lacks GossipNodes: 0 or false counts, not a default`),
   ],
   [
-    'keys that nobody knows',
+    'unknown keys in the config file',
     file({ ...WHOLE, SecretKey: 'x', constructor: 1 }),
     LAN,
     warned(`${FILE} has "SecretKey", "constructor", which nobody knows`),
   ],
   [
-    'every variable, over the file',
+    'environment variables that override the config file',
     {
       ...file({ ...WHOLE, TCPTimeout: '1s' }),
       env: {
@@ -128,10 +153,10 @@ const GOSSIP: readonly [string, World, GossipConfig, readonly string[]][] = [
     },
     [PLAIN],
   ],
-  ['an empty variable', { env: { MEMBERLIST_TCP_TIMEOUT: '' } }, LAN, [PLAIN]],
+  ['an empty environment variable', { env: { MEMBERLIST_TCP_TIMEOUT: '' } }, LAN, [PLAIN]],
 ]
 for (const [name, world, gossip, lines] of GOSSIP) {
-  test(`timers of the ring: ${name}`, async () => {
+  test(`readMemberlistConfig resolves the gossip settings with ${name}`, async () => {
     const { config, lines: said } = await read(world)
     assert.deepEqual(config?.gossip, gossip)
     assert.deepEqual(said, lines)
@@ -151,14 +176,14 @@ const VARIABLES: readonly [string, string, string][] = [
   ['MEMBERLIST_SUSPICION_MULT', '0', 'a whole number from 1 to 1000; using 4'],
 ]
 for (const [name, text, rest] of VARIABLES) {
-  test(`${name}=${JSON.stringify(text)} is a warning, and the default stays`, async () => {
+  test(`readMemberlistConfig warns about ${name}=${JSON.stringify(text)} and keeps the default`, async () => {
     const { config, lines } = await read({ env: { [name]: text } })
     assert.deepEqual(config?.gossip, LAN)
     assert.deepEqual(lines, warned(`${name} is ${JSON.stringify(text)}, which is not ${rest}`))
   })
 }
 
-test('a port that a variable says in vain is a warning of the flags, and 7946', async () => {
+test('readFlags warns about an invalid METALLB_ML_BIND_PORT and uses port 7946', async () => {
   const { values, warnings } = readFlags(SPEAKER_FLAGS, [], { METALLB_ML_BIND_PORT: '0' })
   const warning = 'METALLB_ML_BIND_PORT is "0", which is not a whole number from 1 to 65535; using 7946'
   assert.deepEqual([values['ml-bindport'], warnings], [7946, [warning]])
@@ -167,67 +192,83 @@ test('a port that a variable says in vain is a warning of the flags, and 7946', 
 const broken = (content: string) => ({ files: { [FILE]: content } })
 const REFUSED: readonly [string, World, RegExp][] = [
   [
-    'no address',
+    'a bind address that is not an IP address',
     { argv: [...MEMBER, '--ml-bindaddr=node-1'] },
     /^--ml-bindaddr .* is "node-1", which is no IP address$/,
   ],
   [
-    'every address',
+    'the unspecified IPv4 bind address',
     { argv: [...MEMBER, '--ml-bindaddr=0.0.0.0'] },
     /0\.0\.0\.0, by which nobody reaches .* status\.podIP$/,
   ],
-  ['every IPv6 address', { argv: [...MEMBER, '--ml-bindaddr=::'] }, /is ::, by which nobody/],
-  ['a group', { argv: [...MEMBER, '--ml-bindaddr=224.0.0.1'] }, /by which nobody/],
-  ['an address of one link', { argv: [...MEMBER, '--ml-bindaddr=fe80::1'] }, /by which nobody/],
-  ['an IPv6 group', { argv: [...MEMBER, '--ml-bindaddr=ff02::1'] }, /by which nobody/],
+  ['the unspecified IPv6 bind address', { argv: [...MEMBER, '--ml-bindaddr=::'] }, /is ::, by which nobody/],
+  ['an IPv4 multicast bind address', { argv: [...MEMBER, '--ml-bindaddr=224.0.0.1'] }, /by which nobody/],
+  ['a link-local bind address', { argv: [...MEMBER, '--ml-bindaddr=fe80::1'] }, /by which nobody/],
+  ['an IPv6 multicast bind address', { argv: [...MEMBER, '--ml-bindaddr=ff02::1'] }, /by which nobody/],
   [
-    'one port for both',
+    'the same port for gossip and BFD',
     { argv: [...MEMBER, '--l2-watch-port=7946'] },
     /^--l2-watch-port and --ml-bindport are both 7946/,
   ],
-  ['an empty file', broken(''), /config\.json is no JSON: /],
-  ['half a file', broken('{"TCPTimeout": '), /config\.json is no JSON: /],
-  ['a list', broken('[]'), /config\.json is no JSON object$/],
-  ['deep nesting', broken('['.repeat(60_000)), /config\.json is no JSON/],
+  ['an empty config file', broken(''), /config\.json is no JSON: /],
+  ['a truncated config file', broken('{"TCPTimeout": '), /config\.json is no JSON: /],
+  ['a JSON array as the config file', broken('[]'), /config\.json is no JSON object$/],
+  ['a deeply nested config file', broken('['.repeat(60_000)), /config\.json is no JSON/],
   [
-    'missing durations',
+    'a config file with missing durations',
     file(without('TCPTimeout', 'ProbeInterval')),
     /config\.json lacks TCPTimeout, ProbeInterval, a duration such as "10s" each$/,
   ],
   [
-    'an empty object',
+    'an empty JSON object as the config file',
     broken('{}'),
     /lacks TCPTimeout, PushPullInterval, ProbeTimeout, ProbeInterval, GossipInterval, Goss/,
   ],
-  ['a duration of null', file({ ...WHOLE, TCPTimeout: null }), /lacks TCPTimeout, a duration such as "10s"$/],
-  ['a duration as a number', file({ ...WHOLE, TCPTimeout: 10 }), /has TCPTimeout: 10, which is not a duration such as/],
-  ['a duration without unit', file({ ...WHOLE, TCPTimeout: '10' }), /has TCPTimeout: "10", which is not a duration/],
-  ['a timeout of nothing', file({ ...WHOLE, ProbeTimeout: '0s' }), /has ProbeTimeout: "0s", which is not/],
-  ['a number as text', file({ ...WHOLE, GossipNodes: '3' }), /GossipNodes: "3", which is not a whole number from 0 to/],
-  ['a fraction', file({ ...WHOLE, GossipNodes: 1.5 }), /has GossipNodes: 1\.5, which is not a whole number/],
-  ['a negative number', file({ ...WHOLE, SuspicionMult: -1 }), /has SuspicionMult: -1, which is not/],
-  ['a datagram that there is not', file({ ...WHOLE, UDPBufferSize: 65_536 }), /UDPBufferSize: 65536, .* to 65535$/],
+  ['a null duration', file({ ...WHOLE, TCPTimeout: null }), /lacks TCPTimeout, a duration such as "10s"$/],
   [
-    'a switch as text',
+    'a duration given as a number',
+    file({ ...WHOLE, TCPTimeout: 10 }),
+    /has TCPTimeout: 10, which is not a duration such as/,
+  ],
+  ['a duration without a unit', file({ ...WHOLE, TCPTimeout: '10' }), /has TCPTimeout: "10", which is not a duration/],
+  ['a timeout of zero', file({ ...WHOLE, ProbeTimeout: '0s' }), /has ProbeTimeout: "0s", which is not/],
+  [
+    'a number given as a string',
+    file({ ...WHOLE, GossipNodes: '3' }),
+    /GossipNodes: "3", which is not a whole number from 0 to/,
+  ],
+  [
+    'a fraction for an integer setting',
+    file({ ...WHOLE, GossipNodes: 1.5 }),
+    /has GossipNodes: 1\.5, which is not a whole number/,
+  ],
+  ['a negative number', file({ ...WHOLE, SuspicionMult: -1 }), /has SuspicionMult: -1, which is not/],
+  ['a UDPBufferSize above 65535', file({ ...WHOLE, UDPBufferSize: 65_536 }), /UDPBufferSize: 65536, .* to 65535$/],
+  [
+    'a boolean given as a string',
     file({ ...WHOLE, EnableCompression: 'yes' }),
     /EnableCompression: "yes", which is not true or false$/,
   ],
-  ['a long value, cut', file({ ...WHOLE, TCPTimeout: 'x'.repeat(500) }), /has TCPTimeout: "x{59}…, which/],
-  ['a file that is not to be read', { files: { [FILE]: new Error('EACCES') } }, /config\.json cannot be read: EACCES$/],
   [
-    'no key',
+    'a long invalid value, truncating it in the message',
+    file({ ...WHOLE, TCPTimeout: 'x'.repeat(500) }),
+    /has TCPTimeout: "x{59}…, which/,
+  ],
+  ['an unreadable config file', { files: { [FILE]: new Error('EACCES') } }, /config\.json cannot be read: EACCES$/],
+  [
+    'a missing key file',
     { argv: [...MEMBER, ...SECRET] },
     /^the key of the member list is not there: \/etc\/ml_secret_key\/secretkey$/,
   ],
   [
-    'a key that is not to be read',
+    'an unreadable key file',
     { argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: new Error('EACCES') } },
     /^the key of the member list, \/etc\/ml_secret_key\/secretkey, cannot be read: EACCES$/,
   ],
-  ['an empty key', { argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: '' } }, /secretkey, is empty$/],
+  ['an empty key file', { argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: '' } }, /secretkey, is empty$/],
 ]
 for (const [name, world, message] of REFUSED) {
-  test(`no start with ${name}`, async () => {
+  test(`readMemberlistConfig rejects ${name}`, async () => {
     await assert.rejects(read(world), (thrown) => {
       assert.ok(thrown instanceof Fault)
       assert.match(thrown.message, message)
@@ -244,28 +285,32 @@ const OFF: readonly [string, readonly string[], string][] = [
     [],
     `warn: no member list without --ml-bindaddr (METALLB_ML_BIND_ADDR) and --ml-labels (METALLB_ML_LABELS): ${NOBODY}`,
   ],
-  ['an address', MEMBER.slice(0, 1), `warn: no member list without --ml-labels (METALLB_ML_LABELS): ${NOBODY}`],
+  ['a bind address', MEMBER.slice(0, 1), `warn: no member list without --ml-labels (METALLB_ML_LABELS): ${NOBODY}`],
   ['labels', MEMBER.slice(1), `warn: no member list without --ml-bindaddr (METALLB_ML_BIND_ADDR): ${NOBODY}`],
-  ['a directory', ['--manifests=x'], `info: no member list without --ml-bindaddr (METALLB_ML_BIND_ADDR): ${NOBODY}`],
+  [
+    'a manifest directory',
+    ['--manifests=x'],
+    `info: no member list without --ml-bindaddr (METALLB_ML_BIND_ADDR): ${NOBODY}`,
+  ],
 ]
 for (const [name, argv, line] of OFF) {
-  test(`no member list with ${name} alone, and nothing else is looked at`, async () => {
+  test(`readMemberlistConfig disables the memberlist without reading files when given ${name} and no other flag`, async () => {
     const { config, lines } = await read({ argv, files: { [FILE]: 'broken' } })
     assert.equal(config, null)
     assert.deepEqual(lines, [line])
   })
 }
 
-/** The rule: the bytes, followed by the SHA-256 of nothing, and of that the first 32. */
+/** Derives the expected gossip key: the first 32 bytes of the secret followed by the SHA-256 of the empty string. */
 function keyOf(secret: string): Uint8Array {
   return Buffer.concat([Buffer.from(secret), createHash('sha256').digest()]).subarray(0, 32)
 }
 for (const [name, secret] of [
-  ['22 characters', 'abcdefghijklmnopqrstuv'],
-  ['more than 32', 'x'.repeat(44)],
-  ['a newline at the end, which counts', 'abc\n'],
+  ['a 22-character secret', 'abcdefghijklmnopqrstuv'],
+  ['a secret longer than 32 bytes', 'x'.repeat(44)],
+  ['a secret including its trailing newline', 'abc\n'],
 ] as const) {
-  test(`the key of the ring from ${name}`, async () => {
+  test(`readMemberlistConfig derives the gossip key from ${name}`, async () => {
     const { config, lines } = await read({ argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: secret } })
     assert.deepEqual(Buffer.from(config?.key ?? []), keyOf(secret))
     assert.deepEqual(lines, [])
@@ -277,7 +322,7 @@ const INTERVALS = [
   { name: 'a CPU limit of 25m', flags: [], cpuLimitMillicores: 25, intervalMs: 1000, warns: true },
   { name: '--ml-wan-config', flags: ['--ml-wan-config'], cpuLimitMillicores: 1000, intervalMs: 1000, warns: false },
   {
-    name: 'an explicit interval, whatever the limit and the network',
+    name: 'an explicit interval, regardless of the CPU limit and --ml-wan-config',
     flags: ['--ml-wan-config', '--l2-watch-interval=200ms'],
     cpuLimitMillicores: 25,
     intervalMs: 200,
@@ -285,7 +330,7 @@ const INTERVALS = [
   },
 ]
 for (const { name, flags, cpuLimitMillicores, intervalMs, warns } of INTERVALS) {
-  test(`readRingConfig: the failure detector's interval is ${intervalMs} ms with ${name}`, async () => {
+  test(`readMemberlistConfig sets the failure detector interval to ${intervalMs} ms with ${name}`, async () => {
     const { config, lines } = await read({ argv: [...MEMBER, ...flags], cpuLimitMillicores })
     assert.equal(config?.watch?.intervalMs, intervalMs)
     assert.equal(
@@ -297,17 +342,17 @@ for (const { name, flags, cpuLimitMillicores, intervalMs, warns } of INTERVALS) 
 
 const PLACES: readonly [string, readonly string[], Pick<RingConfig, 'bind' | 'watch'>][] = [
   [
-    'as the manifests have it',
+    'the flags of the shipped manifests',
     MEMBER,
     { bind: { address: '192.0.2.1', port: 7946 }, watch: { intervalMs: 100, detectMult: 4, port: 7947 } },
   ],
   [
-    'the failure detector avoids a memberlist on its default port',
+    'the memberlist on the default BFD port',
     [...MEMBER, '--ml-bindport=7947'],
     { bind: { address: '192.0.2.1', port: 7947 }, watch: { intervalMs: 100, detectMult: 4, port: 7949 } },
   ],
   [
-    'a directory, without labels',
+    'a manifest directory and no labels',
     [
       '--manifests=x',
       '--ml-bindaddr=192.0.2.1',
@@ -318,19 +363,19 @@ const PLACES: readonly [string, readonly string[], Pick<RingConfig, 'bind' | 'wa
     { bind: { address: '192.0.2.1', port: 17_946 }, watch: { intervalMs: 50, detectMult: 4, port: 1 } },
   ],
   [
-    'IPv6, written as one likes, and no watch',
+    'a non-canonical IPv6 address and BFD disabled',
     ['--ml-bindaddr=2001:DB8:0::1', '--ml-labels=a=b', '--l2-watch-interval=0', '--l2-watch-port=7946'],
     { bind: { address: '2001:db8::1', port: 7946 }, watch: null },
   ],
 ]
 for (const [name, argv, { bind, watch }] of PLACES) {
-  test(`where a member is: ${name}`, async () => {
+  test(`readMemberlistConfig resolves the bind address and BFD settings with ${name}`, async () => {
     const { config } = await read({ argv })
     assert.deepEqual([config?.bind, config?.watch], [bind, watch])
   })
 }
 
-test('the settings in words hold no key', async () => {
+test('formatMemberlistSettings lists the settings without the encryption key', async () => {
   const { config } = await read({ argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: 'secret' } })
   assert.ok(config)
   const timers = { tcpTimeout: '10s', pushPullInterval: '30s', gossipInterval: '200ms', suspicionMult: 4 }
@@ -346,13 +391,16 @@ test('the settings in words hold no key', async () => {
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-ring-'))
 after(() => rmSync(scratch, { recursive: true }))
 
-/** Reads from disk, as the speaker does. Without a file at the usual place, the preset is used. */
+/**
+ * Reads the configuration from the real filesystem, as the speaker does. The preset applies if the default config file
+ * does not exist.
+ */
 async function fromDisk(directory: string): Promise<RingConfig | null> {
   const { values } = readFlags(SPEAKER_FLAGS, [...MEMBER, `--ml-secret-key-path=${directory}`], {})
   return await readRingConfig(values, {}, { log: createLog('none') })
 }
 
-test('a Secret as Kubernetes mounts it, by links', async () => {
+test('readMemberlistConfig follows the symlinks of a Secret volume', async () => {
   mkdirSync(join(scratch, '..data-1'))
   writeFileSync(join(scratch, '..data-1/secretkey'), 'abc')
   symlinkSync('..data-1', join(scratch, '..data'))
@@ -360,7 +408,7 @@ test('a Secret as Kubernetes mounts it, by links', async () => {
   assert.deepEqual(Buffer.from((await fromDisk(scratch))?.key ?? []), keyOf('abc'))
 })
 
-test('what is no file, is too large or is not there ends the start with its path', async () => {
+test('readMemberlistConfig rejects a key path that is a directory, too large or missing, and names the path', async () => {
   const place = (name: string) => join(scratch, name, 'secretkey')
   mkdirSync(place('directory'), { recursive: true })
   mkdirSync(join(scratch, 'large'))
@@ -370,7 +418,7 @@ test('what is no file, is too large or is not there ends the start with its path
   await assert.rejects(fromDisk(join(scratch, 'nowhere')), /nowhere\/secretkey$/)
 })
 
-/** Any text must give either numbers that timers and queues accept, or a sentence that says what is wrong. */
+/** Returns whether parsing the text yields either numbers that timers and queues accept, or an error message. */
 function isUsable(text: string): boolean {
   const reading = parseRingFile(text)
   if (!reading.ok) return reading.flaw !== ''
@@ -378,7 +426,7 @@ function isUsable(text: string): boolean {
   return numbers.every((value) => value >= 0 && value < 2 ** 31)
 }
 
-test('no file is more than a sentence', () => {
+test('parseMemberlistConfigFile returns usable settings or an error message for any input', () => {
   const value = fc.oneof(fc.constant('10s'), fc.boolean(), fc.nat(70_000), fc.jsonValue())
   const knobs = fc.record(Object.fromEntries(Object.keys(WHOLE).map((key) => [key, value])), { requiredKeys: [] })
   fc.assert(fc.property(fc.oneof(fc.string(), fc.json()), isUsable))

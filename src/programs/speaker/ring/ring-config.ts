@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the settings of the speakers' member list: a preset or MetalLB's file, then single settings from variables; the
- * key that encrypts it; and the watch that our speakers run beside it.
+ * Reads the speaker's memberlist configuration: the gossip settings (a preset or MetalLB's config file, overridden by
+ * environment variables), the encryption key, and the settings of the BFD failure detector that runs between speakers.
  */
 import { constants } from 'node:fs'
 import { open } from 'node:fs/promises'
@@ -17,24 +17,27 @@ import { durationWanted, parseRingFile, ringDuration } from './ring-config-file.
 
 export type RingConfig = Readonly<{
   gossip: GossipConfig
-  /** Where this member listens, by UDP and TCP, and which address it tells others. */
+  /** The address and port on which this member listens (UDP and TCP), and which it advertises to peers. */
   bind: SocketAddress
-  /** Null: no encryption. */
+  /** The gossip encryption key, or null if encryption is disabled. */
   key: Uint8Array | null
-  /** Null: the watch is off. `port` is the UDP port at the address of `bind`. */
+  /** Settings of the BFD failure detector, or null if it is disabled. `port` is a UDP port on the `bind` address. */
   watch: Readonly<{ intervalMs: number; detectMult: number; port: number }> | null
 }>
 
-/** `badRingFile`: the file may be repaired in place. `badRingConfig`: a flag is wrong. */
+/**
+ * Error codes for invalid memberlist settings. `badRingFile` means that a file is invalid and can be fixed without a
+ * restart; `badRingConfig` means that a flag is invalid.
+ */
 export type RingFault = Readonly<{ code: 'badRingConfig' | 'badRingFile' }>
 
-/** Reads the two files. */
+/** Reads the memberlist config file and the secret key file. */
 export type RingFiles = Readonly<{
-  /** The content; null if there is no such file. Rejects with an Error if it cannot be read. */
+  /** Returns the content of the file, or null if it does not exist. Rejects with an Error if it cannot be read. */
   read(path: string): Promise<Uint8Array | null>
 }>
 
-/** The flags that are read here. */
+/** The speaker flags that configure the memberlist. */
 export type RingFlags = Pick<
   SpeakerFlags,
   | 'manifests'
@@ -50,20 +53,26 @@ export type RingFlags = Pick<
 const RING_FILE = '/etc/metallb/memberlist/config.json'
 const SECRET = 'secretkey'
 const MOST_BYTES = 65_536
-/** After this number of missed packets of the watch, a speaker is declared dead. */
+/** BFD detection multiplier: the number of missed packets after which a speaker is declared dead. */
 const DETECT_MULT = 4
 const DETECTOR_PORT = 7947
-/** Used if the memberlist has the usual port. The fleet controller has 7948. */
+/** BFD port that is used when the memberlist occupies the default one. The fleet controller uses 7948. */
 const ALTERNATE_DETECTOR_PORT = 7949
 const DETECTOR_INTERVAL_MS = 100
-/** A failure is then detected after 4 s, about as late as in MetalLB. */
+/**
+ * BFD interval for throttled speakers and WAN links. A failure is then detected after 4 s, about as late as in MetalLB.
+ */
 const SLOW_DETECTOR_INTERVAL_MS = 1000
-/** With a lower CPU limit, the kernel throttles a speaker for longer than the usual detection time. */
+/**
+ * Minimum CPU limit for fast failure detection. Below it, the kernel throttles a speaker for longer than the default
+ * detection time.
+ */
 const MIN_FAST_DETECTION_MILLICORES = 100
 
 /**
- * Environment variables that each change one setting of the member list, after the flags and the file. They have the
- * names that guides use. `zero`: whether a time may be 0; null for a count.
+ * Environment variables that each override one memberlist setting, taking precedence over the flags and the config
+ * file. Their names are those used in published guides. `zero` specifies whether a duration may be 0, and is null for
+ * an integer setting.
  */
 export const RING_VARIABLES = [
   { name: 'MEMBERLIST_TCP_TIMEOUT', field: 'tcpTimeoutMs', zero: 'refused' },
@@ -74,13 +83,16 @@ export const RING_VARIABLES = [
   { name: 'MEMBERLIST_PROBE_TIMEOUT', field: 'probeTimeoutMs', zero: 'refused' },
 ] as const
 
-/** `cpuLimitMillicores` is the CPU limit of this process; null: there is none. */
+/** `cpuLimitMillicores` is the CPU limit of this process, or null if it has none. */
 type ReadOptions = Readonly<{ files?: RingFiles; cpuLimitMillicores?: number | null; log: Log }>
 
 /**
- * Returns null if there is no member list, and logs why. As in MetalLB, a member list needs our own address and the
- * labels of the other speakers; in a directory the speakers are found by their Nodes. Throws RingFault for wrong
- * settings, and has logged nothing then: a member that ignored them would become a second owner of addresses.
+ * Reads the memberlist configuration from flags, files and environment variables. Returns null, and logs why, if the
+ * memberlist is disabled. As in MetalLB, it requires a bind address and the labels of the speaker Pods; with a manifest
+ * directory, speakers are discovered from the Nodes instead.
+ *
+ * Throws OperationalError for invalid settings, before logging anything. A speaker that ignored them would become a
+ * second owner of addresses.
  */
 export async function readRingConfig(
   flags: RingFlags,
@@ -123,7 +135,10 @@ function addressOf(text: string): string {
   throw bad(`${message}: give the node's own address, in a Pod status.podIP`)
 }
 
-/** Multicast and reserved addresses, and link-local IPv6 addresses, which mean nothing without their link. */
+/**
+ * Returns true for multicast and reserved addresses, and for IPv6 link-local addresses, which are meaningless without
+ * an interface.
+ */
 function isNobodysOwn({ family, bits }: Ip): boolean {
   if (family === 'ipv4') return bits >> 28n >= 0xen
   return bits >> 120n === 0xffn || bits >> 118n === 0x3fan
@@ -141,7 +156,10 @@ async function fromFile(flags: RingFlags, files: RingFiles): Promise<Settings> {
   return reading
 }
 
-/** Applies the variables to the settings. A wrong one causes a warning, since it may be set for a whole cluster. */
+/**
+ * Applies the MEMBERLIST_* environment variables to the gossip settings. An invalid value only causes a warning,
+ * because it may be set across the whole cluster.
+ */
 function withRingVariables(
   gossip: GossipConfig,
   env: Readonly<Record<string, string | undefined>>,
@@ -167,13 +185,16 @@ function suspicionMultOf(text: string): number | undefined {
   return value >= 1 && value <= 1000 ? value : undefined
 }
 
-/** As a user would write it: `10s`, `200ms`; `off` for 0. */
+/** Formats a duration in milliseconds as a user would write it, such as `10s` or `200ms`. Returns `off` for 0. */
 export function ringDurationText(ms: number): string {
   if (ms === 0) return 'off'
   return ms % 1000 === 0 ? `${ms / 1000}s` : `${ms}ms`
 }
 
-/** The secret is all bytes of the file, with a newline at the end if there is one, as for MetalLB's members. */
+/**
+ * Reads the secret file and derives the gossip key from it, or returns null if no directory is configured. As in
+ * MetalLB, the secret is the whole file, including any trailing newline.
+ */
 async function keyOf(directory: string, files: RingFiles): Promise<Uint8Array | null> {
   if (directory === '') return null
   const path = join(directory, SECRET)
@@ -196,7 +217,10 @@ function watchOf(flags: RingFlags, isThrottled: boolean): RingConfig['watch'] {
   return { intervalMs, detectMult: DETECT_MULT, port }
 }
 
-/** The settings as text, for the log line at the start and for `--memberlist-debug`. The key is not included. */
+/**
+ * Formats the memberlist settings for the startup log and for `--memberlist-debug`. The encryption key is never
+ * included.
+ */
 export function ringSettings({ gossip, bind, key, watch }: RingConfig): Readonly<Record<string, string | number>> {
   const { address, port } = bind
   return {
@@ -213,7 +237,10 @@ export function ringSettings({ gossip, bind, key, watch }: RingConfig): Readonly
   }
 }
 
-/** Reads from disk, without waiting for a pipe. Follows links: Kubernetes mounts Secrets and ConfigMaps with them. */
+/**
+ * Reads files from disk without blocking on a FIFO. It follows symlinks, because Kubernetes uses them to mount Secrets
+ * and ConfigMaps.
+ */
 const RING_FILES: RingFiles = {
   async read(path) {
     const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(noneIfMissing)

@@ -21,13 +21,17 @@ function rig() {
 }
 
 const HEARD: [string, MemberView['state'][], string[]][] = [
-  ['who comes and goes', ['alive', 'dead', 'alive', 'left', 'alive'], ['alive', 'dead', 'alive', 'gone', 'alive']],
-  ['not what it says of itself', ['alive', 'alive', 'alive'], ['alive']],
-  ['not that it was suspected and protested', ['alive', 'suspect', 'alive'], ['alive']],
-  ['that a suspect is dead', ['alive', 'suspect', 'dead'], ['alive', 'dead']],
+  [
+    'logs a member that joins, dies and leaves',
+    ['alive', 'dead', 'alive', 'left', 'alive'],
+    ['alive', 'dead', 'alive', 'gone', 'alive'],
+  ],
+  ['does not log repeated alive messages', ['alive', 'alive', 'alive'], ['alive']],
+  ['does not log a refuted suspicion', ['alive', 'suspect', 'alive'], ['alive']],
+  ['logs the death of a suspected member', ['alive', 'suspect', 'dead'], ['alive', 'dead']],
 ]
 for (const [name, states, expected] of HEARD) {
-  test(`the log says ${name}`, () => {
+  test(`MembershipEventLog ${name}`, () => {
     const { lines, ringLog } = rig()
     for (const state of states) ringLog.heard(member(state))
     const said: unknown[] = lines.map((line) => JSON.parse(line).msg.split(' ').at(-1))
@@ -35,7 +39,7 @@ for (const [name, states, expected] of HEARD) {
   })
 }
 
-test('a speaker that fell silent here is logged once, though the ring tells it, too', () => {
+test('MembershipEventLog logs a locally detected failure once, although gossip reports it too', () => {
   const { lines, ringLog } = rig()
   ringLog.heard(member('alive'))
   ringLog.lost('b')
@@ -46,7 +50,7 @@ test('a speaker that fell silent here is logged once, though the ring tells it, 
   )
 })
 
-test('who is accused again and again says so once a minute', async () => {
+test('MembershipEventLog logs repeated dead messages about the local node at most once a minute', async () => {
   const { clock, lines, ringLog } = rig()
   for (let time = 0; time < 50; time++) ringLog.accused('b')
   assert.equal(lines.length, 1)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Logs which members come and go, however often members report about themselves or each other. */
+/** Logs members joining and leaving the memberlist, and filters out repeated gossip updates about them. */
 import type { MemberView } from '../../../gossip/session.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
@@ -7,10 +7,11 @@ import { decodeMetadata } from './ring-metadata.ts'
 
 const ACCUSED_AGAIN_MS = 60_000
 
+/** Writes deduplicated and rate-limited log lines for memberlist events. */
 export class RingLog {
   readonly #log: Log
   readonly #clock: Clock
-  /** Members that the log shows as present, with the `start` of their process. */
+  /** Instance IDs of the members that were last logged as present, by name. */
   readonly #there = new Map<string, string | undefined>()
   #hasJoined = false
   #accusedMs = Number.NEGATIVE_INFINITY
@@ -20,7 +21,10 @@ export class RingLog {
     this.#clock = clock
   }
 
-  /** Takes news of another member from gossip. Metadata change with each link of a node, such as those of its Pods. */
+  /**
+   * Logs a gossip update about another member. It uses the info level only if the member joined, restarted or left,
+   * because metadata changes with every link of a node, including those of its Pods.
+   */
   heard({ name, state, meta }: MemberView): void {
     const { version, start } = decodeMetadata(meta) ?? {}
     const wasThere = this.#there.has(name)
@@ -36,20 +40,23 @@ export class RingLog {
     })
   }
 
-  /** From now on each speaker that comes or goes is news. */
+  /** Logs the completed join. From now on, speakers that join or leave are logged at the info level. */
   joined(nodes: readonly string[]): void {
     this.#hasJoined = true
     this.#log.info('joined the ring of speakers', { event: 'joinedRing', nodes: nodes.toSorted() })
   }
 
-  /** The speaker is silent here, and the others will hear it from us. */
+  /** Logs that the local failure detector has declared a speaker dead. This node gossips that to the other members. */
   lost(node: string): void {
     this.#there.delete(node)
     const message = `the speaker of node ${node} has fallen silent; its addresses go to others`
     this.#log.warn(message, { event: 'speakerLost', node })
   }
 
-  /** The way to a member has changed. One lost packet can cause the way by TCP, so only `doctor` tells of that way. */
+  /**
+   * Logs a warning when a member is reachable only indirectly. Reachability over TCP only is left to `doctor`, because
+   * a single lost packet can cause it.
+   */
   detour({ name: node, detour }: MemberView): void {
     if (!detour || detour.way === 'tcp') return
     const [event, way] = detour.way === 'relay' ? ['speakerRelayed', `through ${detour.by}`] : ['ringTorn', 'the watch']
@@ -57,7 +64,10 @@ export class RingLog {
     this.#log.warn(message, { event, node })
   }
 
-  /** Logs this at most once a minute, since anybody who can write to the ring can accuse without end. */
+  /**
+   * Logs that a member declared this node dead. It logs at most once a minute, because any sender that can write to the
+   * memberlist can repeat the message indefinitely.
+   */
   accused(from: string): void {
     const nowMs = this.#clock.monotonicMs()
     if (nowMs - this.#accusedMs < ACCUSED_AGAIN_MS) return

@@ -31,15 +31,15 @@ const GATES: GateStates = new Map([
 const networks = (...texts: readonly string[]) => texts.flatMap((text) => parseCidr(text) ?? [])
 
 const VECTORS: [string, Partial<Metadata>, string][] = [
-  ['nothing to say', {}, '4d6201 01 0001 00 03 0002 0000'],
-  ['it announces', { announces: true }, '4d6201 01 0001 01 03 0002 0000'],
-  ['it is mute on Layer 2', { announces: true, mute: true }, '4d6201 01 0001 05 03 0002 0000'],
-  ['it is drained', { announces: true, drained: true }, '4d6201 01 0001 09 03 0002 0000'],
-  ['no router hears it', { announces: true, unheard: true }, '4d6201 01 0001 11 03 0002 0000'],
-  ['it prefers ready endpoints', { prefersReady: true }, '4d6201 01 0001 00 03 0002 0000 15 0001 01'],
+  ['default values', {}, '4d6201 01 0001 00 03 0002 0000'],
+  ['the announcing flag', { announces: true }, '4d6201 01 0001 01 03 0002 0000'],
+  ['the Layer 2 disabled flag', { announces: true, mute: true }, '4d6201 01 0001 05 03 0002 0000'],
+  ['the drained flag', { announces: true, drained: true }, '4d6201 01 0001 09 03 0002 0000'],
+  ['the no-BGP-session flag', { announces: true, unheard: true }, '4d6201 01 0001 11 03 0002 0000'],
+  ['the prefersReady field', { prefersReady: true }, '4d6201 01 0001 00 03 0002 0000 15 0001 01'],
   ['a version', { version: '0.2.0' }, '4d6201 01 0001 00 02 0005 302e322e30 03 0002 0000'],
-  ['a watch port', { watchPort: 7947 }, '4d6201 01 0001 00 03 0002 1f0b'],
-  ['its start', { start: '0123456789abcdef' }, '4d6201 01 0001 00 03 0002 0000 08 0008 0123456789abcdef'],
+  ['a BFD port', { watchPort: 7947 }, '4d6201 01 0001 00 03 0002 1f0b'],
+  ['an instance ID', { start: '0123456789abcdef' }, '4d6201 01 0001 00 03 0002 0000 08 0008 0123456789abcdef'],
   ['gates', { gates: GATES }, '4d6201 01 0001 00 03 0002 0000 04 0004 c0fc01 03'],
   ['interfaces', { lacking: new Set(['eth1', 'b']) }, '4d6201 01 0001 00 03 0002 0000 05 0007 6200 6574683100'],
   ['interfaces without a carrier', { unplugged: new Set(['b']) }, '4d6201 01 0001 00 03 0002 0000 0a 0002 6200'],
@@ -66,7 +66,7 @@ const VECTORS: [string, Partial<Metadata>, string][] = [
   ],
 ]
 for (const [name, fields, hex] of VECTORS) {
-  test(`metadata: ${name}`, () => {
+  test(`speaker metadata encodes and decodes ${name}`, () => {
     const metadata = { ...BARE, ...fields }
     assert.equal(toHex(encodeMetadata(metadata)), hex.replaceAll(' ', ''))
     assert.deepEqual(decodeMetadata(fromHex(hex)), metadata)
@@ -74,19 +74,20 @@ for (const [name, fields, hex] of VECTORS) {
 }
 
 const NONE: [string, string][] = [
-  ['empty, as MetalLB’s', ''],
-  ['another program’s', '7b7d'],
-  ['another version', '4d6202'],
-  ['a field past the end', '4d6201 01 0002 00'],
-  ['half a field', '4d6201 01 00'],
+  ['empty metadata, as sent by MetalLB', ''],
+  ['the metadata of another application', '7b7d'],
+  ['an unknown format version', '4d6202'],
+  ['a field that extends past the end', '4d6201 01 0002 00'],
+  ['a truncated field header', '4d6201 01 00'],
 ]
-for (const [name, hex] of NONE) test(`no metadata: ${name}`, () => assert.equal(decodeMetadata(fromHex(hex)), null))
+for (const [name, hex] of NONE)
+  test(`decodeSpeakerMetadata returns null for ${name}`, () => assert.equal(decodeMetadata(fromHex(hex)), null))
 
-test('unknown fields are passed over', () => {
+test('decodeSpeakerMetadata skips unknown fields', () => {
   assert.deepEqual(decodeMetadata(fromHex('4d6201 63 0003 616263 01 0001 01')), { ...BARE, announces: true })
 })
 
-test('networks: host bits are dropped, and an impossible or cut one ends the list', () => {
+test('decodeSpeakerMetadata clears the host bits of a network, and stops at an invalid or truncated one', () => {
   for (const rest of ['21 0a00000000', '18 0a00']) {
     const value = fromHex(`09 0aff ${rest}`)
     const bytes = Uint8Array.of(...fromHex('4d6201 01 0001 00 0b 00'), value.length, ...value)
@@ -94,13 +95,13 @@ test('networks: host bits are dropped, and an impossible or cut one ends the lis
   }
 })
 
-test('of many networks, the first 16 are told and read', () => {
+test('speaker metadata encodes and decodes at most 16 IPv4 /24 networks', () => {
   const many = networks(...Array.from({ length: 200 }, (_, at) => `10.0.${at}.0/24`))
   assert.deepEqual(decodeMetadata(encodeMetadata({ ...BARE, networks: many }))?.networks, many.slice(0, 16))
   assert.equal(decodeMetadata(fromHex(`4d6201 01 0001 00 0b 0190 ${'180a0000'.repeat(100)}`))?.networks.length, 16)
 })
 
-test('cut anywhere, it is none or one with less', () => {
+test('decodeSpeakerMetadata returns null or fewer fields for metadata that is truncated at any byte', () => {
   const whole = encodeMetadata({ ...BARE, gates: GATES, lacking: new Set(['eth1']), watchPort: 7947 })
   for (let end = 0; end < whole.length; end++) {
     const cut = decodeMetadata(whole.subarray(0, end))
@@ -108,7 +109,7 @@ test('cut anywhere, it is none or one with less', () => {
   }
 })
 
-test('any bytes are read without an exception', () => {
+test('decodeSpeakerMetadata does not throw on arbitrary bytes', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 600 }), (bytes) => {
       decodeMetadata(bytes)
@@ -117,7 +118,7 @@ test('any bytes are read without an exception', () => {
   )
 })
 
-test('what does not fit is left out, and gates leave room for the rest', () => {
+test('encodeSpeakerMetadata drops entries that do not fit, and health checks leave space for the other fields', () => {
   const ports = Array.from({ length: 400 }, (_, at) => gateKey({ port: 1 + 97 * at, path: '/' }))
   const macs = Array.from({ length: 100 }, (_, at) => `02:00:00:00:00:${at.toString(16).padStart(2, '0')}`)
   const gates: GateStates = new Map(ports.map((gate) => [gate, 'failing']))
@@ -130,7 +131,7 @@ test('what does not fit is left out, and gates leave room for the rest', () => {
   assert.deepEqual([...(read?.gates ?? [])], [...gates].slice(0, 192))
 })
 
-test('many interfaces leave less room for gates, and the first of these stay', () => {
+test('encodeSpeakerMetadata keeps the first health checks when many interface names reduce their space', () => {
   const ports = Array.from({ length: 400 }, (_, at) => gateKey({ port: 400 - at, path: '/' }))
   const gates: GateStates = new Map(ports.map((gate) => [gate, 'passing']))
   const lacking = new Set(Array.from({ length: 100 }, (_, at) => `interface-${at + 100}`))
@@ -142,7 +143,7 @@ test('many interfaces leave less room for gates, and the first of these stay', (
   }
 })
 
-test('encodeMetadata keeps the first MAC addresses, however many health checks the tenants ask for', () => {
+test('encodeSpeakerMetadata keeps the first MAC addresses, however many health checks tenants request', () => {
   const gates: GateStates = new Map(
     Array.from({ length: 400 }, (_, at) => [gateKey({ port: 1 + at, path: '/' }), 'passing']),
   )

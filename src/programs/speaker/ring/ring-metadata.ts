@@ -1,27 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What our speakers tell all others with their membership, in memberlist's 512 bytes of metadata. A member without it,
- * such as MetalLB's speaker, counts as having everything.
+ * Encodes the state that each speaker publishes to its peers in memberlist's 512 bytes of node metadata. A member
+ * without this metadata, such as MetalLB's speaker, is assumed to have every interface and network and to pass every
+ * health check.
  *
  *   4d 62 01                        "Mb", version 1
- *   u8 kind · u16 length · value    any number of them; unknown kinds are skipped
+ *   u8 type · u16 length · value    any number of fields; unknown types are skipped
  *
- *   1 flags     u8: 1 announces (otherwise it is still starting) · 4 mute on Layer 2 · 8 drained ·
- *               16 no BGP session · 64 its node has the rules that find connections
- *   2 version   text
- *   3 watch     u16 port on which it is watched
- *   4 gates     states of health gates, as in gate-states.ts
- *   5 lacking   interfaces that advertisements name and it does not have: text, each followed by 00
- *   6 macs      6 bytes each
- *   8 start     8 random bytes, new for each process
- *   9 mtu       u16 size of the largest packet on the link of the ring
- *  10 unplugged interfaces that advertisements name and that have no carrier: as `lacking`
- *  11 networks  each: u8 length of the prefix, plus 128 for IPv6 · the bytes that this length covers
- *  13 seniority u8 1 if it waits · u32 its turn; only with --l2-failback
- *  20 unusable  each: u8 index in UNUSABLE_REASONS, plus 128 for NDP, plus 64 if no interface is usable ·
- *               the names of the interface, its master and its replacement, each followed by 00
+ *   1 flags               u8: 1 announcing (otherwise still starting) · 4 Layer 2 disabled · 8 drained ·
+ *                         16 no BGP session · 64 the node has the connection forwarding rules
+ *   2 version             text
+ *   3 bfdPort             u16 port of the BFD failure detector
+ *   4 healthChecks        health check results, as in gate-states.ts
+ *   5 missingInterfaces   advertised interfaces that do not exist: names, each followed by 00
+ *   6 macs                6 bytes each
+ *   8 instanceId          8 random bytes, new for each process
+ *   9 mtu                 u16 MTU of the memberlist's link
+ *  10 noCarrierInterfaces advertised interfaces without a carrier, encoded like field 5
+ *  11 networks each: u8 prefix length, plus 128 for IPv6 · the bytes that the prefix covers
+ *  13 failback u8 1 during hold-down · u32 epoch; only with --l2-failback
+ *  20 unusable each: u8 index in UNUSABLE_REASONS, plus 128 for NDP, plus 64 if no interface is usable ·
+ *                         the names of the interface, its master and its replacement, each followed by 00
  *  21 prefersReady u8 1; absent with --prefer-ready-endpoints=false
- *  24 forwarding as in forwarding-metadata.ts; only with --connections=find
+ *  24 forwarding as in forwarding-metadata.ts; only with connection forwarding enabled
  */
 import { formatMac, fromHex, parseMac, toHex } from '../../../lib/bytes.ts'
 import { WIDTH } from '../../../lib/ip.ts'
@@ -37,49 +38,66 @@ import {
 } from './forwarding-metadata.ts'
 import { decodeGates, encodeGates, type GateStates, gatesThatFit } from './gate-states.ts'
 
-/** memberlist's limit (MetaMaxSize). */
+/** Maximum size of a member's metadata in bytes (memberlist's MetaMaxSize). */
 export const METADATA_BYTES = 512
-/** Part of these for the gates, which tenants ask for; the rest is for the node itself. */
+/**
+ * Maximum number of metadata bytes for the results of health checks, which tenants request. The rest is reserved for
+ * the node's state.
+ */
 export const GATE_BYTES = 384
-/** Part of the rest for networks: 16 of IPv4 with 24 bits, or 7 of IPv6 with 64 bits. */
+/** Maximum number of metadata bytes for networks: 16 IPv4 /24 prefixes, or 7 IPv6 /64 prefixes. */
 const NETWORK_BYTES = 64
-/** Gates leave room for this many MAC addresses, by which a node without its memberlist link recognises its peers. */
+/**
+ * Number of MAC addresses for which health checks must leave space. A node whose memberlist link is down recognizes its
+ * peers by them.
+ */
 const MIN_MACS = 4
 
 export type Metadata = Readonly<{
-  /** The speaker has planned everything, and answers for its addresses. */
+  /** Whether the speaker has planned all Services and replies for its addresses. */
   announces: boolean
-  /** It cannot answer for any address on Layer 2. */
+  /** Whether the speaker is unable to reply to ARP/NDP for any address. */
   mute: boolean
-  /** Others answer for its addresses, as far as they can. */
+  /** Whether the node is drained, so that peers announce its addresses where they can. */
   drained: boolean
-  /** It has BGP peers, and a session with none of them. */
+  /** Whether the node has BGP peers but no established session with any of them. */
   unheard: boolean
-  /** Its node has the rules that pass on a packet of an unknown connection. */
+  /** Whether the node has the rules that forward packets of unknown connections. */
   finds?: boolean
-  /** How other nodes can forward connections to its node; absent if it does not forward, or has not read its Node yet. */
+  /**
+   * How other nodes can forward connections to this node. It is absent if the speaker does not forward, or has not read
+   * its Node yet.
+   */
   forwarding?: ForwardingMetadata
   version: string
-  /** 0: it is not watched. */
+  /** UDP port of the speaker's BFD failure detector, or 0 if it is disabled. */
   watchPort: number
-  /** 16 hexadecimal digits, new for each process. Only readers of the ring's messages know them. */
+  /**
+   * Random ID of the speaker process, as 16 hexadecimal digits. It is known only to those who can read the gossip
+   * messages.
+   */
   start: string
-  /** The most important ones first. */
+  /** Health check results, in descending order of priority. */
   gates: GateStates
-  /** Names of interfaces. */
+  /** Names of advertised interfaces that do not exist on the node. */
   lacking: ReadonlySet<string>
-  /** Names of interfaces without a carrier. */
+  /** Names of advertised interfaces that have no carrier. */
   unplugged: ReadonlySet<string>
-  /** The interfaces that advertisements ask of the node, and on which its responder cannot answer; absent: none. */
+  /**
+   * Interfaces that advertisements require on the node and on which its responder cannot reply. It is absent if there
+   * are none.
+   */
   unusable?: readonly UnusableInterface[]
-  /** The networks in which the node has an address, on an interface with a carrier; none has the full length. */
+  /**
+   * Networks in which the node has an address on an interface with a carrier. Host prefixes (/32, /128) are excluded.
+   */
   networks: readonly Cidr[]
   macs: readonly string[]
-  /** In bytes; 0: unknown. */
+  /** MTU of the memberlist's link in bytes, or 0 if it is unknown. */
   mtu: number
-  /** Absent: it runs without --l2-failback. */
+  /** The node's failback state. It is absent if the speaker runs without --l2-failback. */
   seniority?: Seniority
-  /** Its election puts ready endpoints before terminating ones (--prefer-ready-endpoints). */
+  /** Whether the speaker's election ranks ready endpoints above terminating ones (--prefer-ready-endpoints). */
   prefersReady?: boolean
 }>
 
@@ -109,9 +127,9 @@ const IPV6 = 128
 const NODE_WIDE = 64
 
 /**
- * At most METADATA_BYTES. What does not fit is left out, from the end of each list, MAC addresses first. Nothing is
- * known of a gate that is left out, and an interface that is left out counts as present and working, and the node has no
- * address in a network that is left out.
+ * Encodes a speaker's memberlist metadata into at most 512 bytes. Entries that do not fit are dropped from the end of
+ * each list, MAC addresses first. Peers treat a dropped health check as pending, a dropped interface as present and
+ * working, and a dropped network as one in which the node has no address.
  */
 export function encodeMetadata(metadata: Metadata): Uint8Array {
   const { announces, mute, drained, unheard, version, watchPort, start, gates, lacking, macs, mtu } = metadata
@@ -150,10 +168,13 @@ export function encodeMetadata(metadata: Metadata): Uint8Array {
   return Uint8Array.from(out)
 }
 
-/** Results by bytes, since each change of one member is followed by a look at all of them. */
+/** Decoded metadata by byte array. It is cached because each change of one member triggers a pass over all members. */
 const read = new WeakMap<Uint8Array, Metadata | null>()
 
-/** Null for anything but the metadata of one of our speakers; `bytes` may come from anybody. */
+/**
+ * Decodes a member's untrusted memberlist metadata. Returns null if it is malformed or was not written by a metallb-ts
+ * speaker.
+ */
 export function decodeMetadata(bytes: Uint8Array): Metadata | null {
   const known = read.get(bytes)
   if (known !== undefined) return known
@@ -207,7 +228,7 @@ function encodeNames(names: ReadonlySet<string>): number[][] {
   return [...names].toSorted().map((name) => [...new TextEncoder().encode(name), 0])
 }
 
-/** Most members name none, and share one set. */
+/** An empty set shared by the members that list no interfaces, which is most of them. */
 const NO_NAMES: ReadonlySet<string> = new Set()
 
 function decodeNames(bytes: Uint8Array): ReadonlySet<string> {
@@ -221,7 +242,10 @@ function encodeUnusable({ protocol, name, reason, master, replacement, isNodeWid
   return [head, ...new TextEncoder().encode(`${name}\0${master}\0${replacement}\0`)]
 }
 
-/** Ends at the first entry that is cut off. A reason of a later version still makes the interface unusable. */
+/**
+ * Decodes the unusable interfaces, stopping at the first truncated entry. An unknown reason from a later version still
+ * marks the interface as unusable.
+ */
 function decodeUnusable(bytes: Uint8Array): UnusableInterface[] {
   const unusable: UnusableInterface[] = []
   for (let at = 0; at < bytes.length; ) {
@@ -246,7 +270,7 @@ function encodeNetwork({ family, first, prefixBits }: Cidr): number[] {
   return [prefixBits + (family === 'ipv6' ? IPV6 : 0), ...bytes]
 }
 
-/** Ends at the first network that is cut off or has an impossible length. */
+/** Decodes the networks, stopping at the first entry that is truncated or has an invalid prefix length. */
 function decodeNetworks(bytes: Uint8Array): Cidr[] {
   const networks: Cidr[] = []
   for (let at = 0; at < bytes.length; ) {
@@ -262,7 +286,7 @@ function decodeNetworks(bytes: Uint8Array): Cidr[] {
   return networks
 }
 
-/** Complete chunks only. */
+/** Splits bytes into chunks of `size` bytes, and drops an incomplete last chunk. */
 function chunks(bytes: Uint8Array, size: number): Uint8Array[] {
   const count = Math.floor(bytes.length / size)
   return Array.from({ length: count }, (_, at) => bytes.subarray(at * size, (at + 1) * size))

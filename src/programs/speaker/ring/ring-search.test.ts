@@ -10,7 +10,7 @@ import { RingSearch } from './ring-search.ts'
 const NO_ANSWER_MS = 10_000
 const places = Array.from({ length: 40 }, (_, at): SocketAddress => ({ address: `10.0.0.${at + 10}`, port: 7946 }))
 
-test('speakers that are off do not keep a new one from those that are there: all are asked within two seconds', async () => {
+test('MemberlistJoinLoop contacts 40 unresponsive speakers within two seconds, so that they do not block live ones', async () => {
   const clock = new SimClock()
   const asked: { atMs: number; place: string }[] = []
   const search = new RingSearch({
@@ -21,7 +21,7 @@ test('speakers that are off do not keep a new one from those that are there: all
     onPlaces: () => {},
     gossip: {
       members: () => [],
-      counters: (): GossipCounters => assert.fail('nobody asks for them while answers are awaited'),
+      counters: (): GossipCounters => assert.fail('counters must not be read while joins are pending'),
       join: (few) => {
         for (const { address } of few) asked.push({ atMs: clock.monotonicMs(), place: address })
         return new Promise((resolve) => clock.after(NO_ANSWER_MS, () => resolve(0)))
@@ -33,5 +33,9 @@ test('speakers that are off do not keep a new one from those that are there: all
   await clock.advance(2000)
   search.stop()
   assert.equal(new Set(asked.map(({ place }) => place)).size, places.length)
-  assert.deepEqual([...new Set(asked.map(({ atMs }) => atMs - startMs))], [0, 250, 500, 750, 1000], 'a few at a time')
+  assert.deepEqual(
+    [...new Set(asked.map(({ atMs }) => atMs - startMs))],
+    [0, 250, 500, 750, 1000],
+    'speakers must be contacted in batches',
+  )
 })

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Searches for speakers that are not in the ring. It asks all that discovery names, a few at a time: every minute, as
- * MetalLB does, and sooner if some did not answer, since these may still be starting.
+ * Periodically joins the speakers that are not in the memberlist. It contacts every discovered address in small
+ * batches, once a minute as MetalLB does. If some do not respond, it retries sooner with exponential backoff, since
+ * they may still be starting.
  */
 import type { Gossip, MemberView } from '../../../gossip/session.ts'
 import { type Clock, type Timer, within } from '../../../lib/clock.ts'
@@ -12,11 +13,17 @@ import type { Discovery } from './discovery.ts'
 
 const AGAIN_MS = [500, 1000, 2000, 4000, 8000, 15_000, 30_000]
 const AGAIN_LATER_MS = 60_000
-/** Speakers that are asked at a time. To ask all at once would cause a million member lists in a ring of a thousand. */
+/**
+ * Number of speakers that are contacted at a time. Contacting all at once would cause a million push/pull exchanges in
+ * a cluster of a thousand.
+ */
 const ASKED_AT_ONCE = 8
-/** A live speaker has answered by then. The next ones are asked while the missing answers may still come. */
+/**
+ * Time to wait for a batch, which is enough for a live speaker to respond. The next batch then starts while late
+ * responses may still arrive.
+ */
 const PATIENCE_MS = 250
-/** Searches that unreadable messages may cause within AGAIN_LATER_MS. */
+/** Maximum number of join rounds that undecryptable messages may trigger within `JOIN_INTERVAL_MS`. */
 const MOST_PROVOKED = 3
 
 export type RingSearchOptions = Readonly<{
@@ -25,20 +32,21 @@ export type RingSearchOptions = Readonly<{
   discovery: Discovery
   clock: Clock
   log: Log
-  /** Gets the addresses of speakers each time that discovery has returned them. */
+  /** Called with the speaker addresses each time discovery returns them. */
   onPlaces(places: readonly SocketAddress[]): void
 }>
 
+/** Joins the discovered speakers that are missing from the memberlist, and retries with backoff. */
 export class RingSearch {
   readonly #options: RingSearchOptions
-  /** Addresses of speakers, as discovery last returned them. */
+  /** The speaker addresses that discovery last returned. */
   #places: readonly SocketAddress[] = []
-  /** Successive searches that did not reach all speakers. */
+  /** Number of consecutive rounds that did not reach all speakers. */
   #failures = 0
-  /** Number of unreadable messages, as last counted. */
+  /** Number of unreadable gossip messages at the last check. */
   #unread = 0
   #toldUnread = false
-  /** When unreadable messages have last caused searches, the latest first. */
+  /** Times at which unreadable messages triggered join rounds, most recent first. */
   #provokedMs: readonly number[] = []
   #next: Timer | undefined
   #stopped = false
@@ -47,7 +55,7 @@ export class RingSearch {
     this.#options = options
   }
 
-  /** Resolves when all known speakers were asked, and then repeats the search by itself. */
+  /** Runs one join round and schedules the next. Resolves when all discovered speakers have been contacted. */
   async run(): Promise<void> {
     this.#next?.cancel()
     const { discovery, clock, log, gossip, onPlaces } = this.#options
@@ -73,22 +81,23 @@ export class RingSearch {
       this.#tellUnread()
     } else [this.#failures, this.#toldUnread] = [0, false]
     const delayMs = isComplete ? AGAIN_LATER_MS : (AGAIN_MS[this.#failures - 1] ?? AGAIN_LATER_MS)
-    this.#next?.cancel() // another search may have ended meanwhile
+    this.#next?.cancel() // A concurrent round may have finished in the meantime.
     this.#next = clock.after(delayMs, () => supervise('looking for speakers', this.run()))
   }
 
-  /** Addresses at which speakers should be, and none of the ring is. */
+  /** Returns the discovered speaker addresses at which the memberlist has no member. */
   absent(): readonly string[] {
     const members = this.#options.gossip.members().filter(({ name }) => name !== this.#options.node)
-    // A speaker that leaves answers until others have taken over.
+    // A leaving speaker keeps replying to ARP/NDP until its peers have taken over.
     const known = members.filter((member) => isLive(member) || member.state === 'left')
     const taken = new Set(known.map(({ address }) => address))
     return this.#places.flatMap(({ address }) => (taken.has(address) ? [] : [address]))
   }
 
   /**
-   * Whether an unreadable message may cause a search now. A speaker with another key gets no answer, so it learns of our
-   * ring only from our search.
+   * Returns whether the rate limit allows an unreadable message to trigger a join round now, and if so records the
+   * round. A speaker with a different key gets no response, so it learns about this memberlist only from this node's
+   * join attempts.
    */
   mayAnswerUnreadable(): boolean {
     const nowMs = this.#options.clock.monotonicMs()
@@ -98,7 +107,10 @@ export class RingSearch {
     return true
   }
 
-  /** Whether speakers are missing while messages arrive that cannot be read. */
+  /**
+   * Whether speakers are missing while unreadable gossip messages arrive, which suggests that the encryption keys
+   * differ.
+   */
   get hearsOtherKey(): boolean {
     return this.#toldUnread
   }
@@ -108,12 +120,15 @@ export class RingSearch {
     this.#next?.cancel()
   }
 
-  /** A few of the speakers that are not in the ring: each one tells about all members that it knows. */
+  /**
+   * Returns the next batch of speakers that are not in the memberlist. A few are enough, because each returns all the
+   * members that it knows.
+   */
   #missing(places: readonly SocketAddress[], asked: ReadonlySet<SocketAddress>): SocketAddress[] {
     const members = this.#options.gossip.members()
     const here = new Set(members.flatMap((member) => (isLive(member) ? [`${member.address} ${member.port}`] : [])))
     const missing = places.filter((place) => !asked.has(place) && !here.has(`${place.address} ${place.port}`))
-    // Each node starts with another one.
+    // Each node starts at a different peer, to spread the load.
     const own = members.find(({ name }) => name === this.#options.node)?.address ?? ''
     const at = Math.max(
       0,
@@ -122,7 +137,10 @@ export class RingSearch {
     return [...missing.slice(at), ...missing.slice(0, at)].slice(0, ASKED_AT_ONCE)
   }
 
-  /** Warns if some did not answer and messages are unreadable: probably a Secret was changed on some nodes only. */
+  /**
+   * Logs a warning if unreadable messages have arrived while some speakers do not respond. The likely cause is a Secret
+   * that was changed on only some nodes.
+   */
   #tellUnread(): void {
     const { notDecrypted, notEncrypted, wrongLabel } = this.#options.gossip.counters().drops
     const before = this.#unread
@@ -137,7 +155,7 @@ export class RingSearch {
   }
 }
 
-/** Whether a member counts as live. */
+/** Returns whether a memberlist member is alive or only suspected. */
 export function isLive({ state }: Pick<MemberView, 'state'>): boolean {
   return state === 'alive' || state === 'suspect'
 }

@@ -40,53 +40,57 @@ const foreign = (name: string): RingMember => ({ name, metadata: null })
 
 const viewOf = (members: readonly RingMember[]) => ringView(members, new GateTally())
 
-test('a member that is still starting does not count; one without metadata does', () => {
+test('the membership view excludes a starting member and includes a member without metadata', () => {
   const { speakers } = viewOf([member('a'), member('b', { announces: false }), foreign('c')])
   assert.deepEqual([...speakers], ['a', 'c'])
 })
 
-test('a member lacks what it says, and nothing else', () => {
+test('the membership view marks only the interfaces that a member reports as missing', () => {
   const { interfaces } = viewOf([member('a', { lacking: new Set(['eth1']) }), member('b'), foreign('c')])
   assert.deepEqual([...interfaces.keys()], ['a'])
   assert.equal(interfaces.get('a')?.has('eth1'), false)
   assert.equal(interfaces.get('a')?.has('eth0'), true)
 })
 
-test('who is mute says so, and lives all the same', () => {
+test('the membership view keeps a member with Layer 2 disabled as a live speaker', () => {
   const { speakers, mute } = viewOf([member('a', { mute: true }), member('b'), foreign('c')])
   assert.deepEqual([...speakers], ['a', 'b', 'c'])
   assert.deepEqual([...mute], ['a'])
 })
 
-test('who is drained says so; a stranger never knows of it', () => {
+test('the membership view lists drained members, and lists members without metadata as legacy speakers', () => {
   const { speakers, drained, unaware } = viewOf([member('a', { drained: true }), member('b'), foreign('c')])
   assert.deepEqual([...speakers], ['a', 'b', 'c'])
   assert.deepEqual([[...drained], [...unaware]], [['a'], ['c']])
 })
 
 const GATES: [string, readonly RingMember[], readonly string[] | null][] = [
-  ['all pass', [passing('a', '80/'), passing('b', '80/')], []],
-  ['one fails', [passing('a', '80/'), failing('b', '80/')], ['b']],
-  ['all fail, or it never worked: nobody is passed over', [failing('a', '80/'), failing('b', '80/')], null],
-  ['one that says nothing of it is not passed over', [passing('a', '80/'), member('b'), failing('c', '80/')], ['c']],
-  ['one that says nothing of it shows nothing', [failing('a', '80/'), member('b')], null],
-  ['a stranger is taken to pass', [failing('a', '80/'), passing('b', '80/'), foreign('c')], ['a']],
-  ['a stranger alone shows nothing', [failing('a', '80/'), foreign('c')], null],
-  ['other gates do not count', [passing('a', '81/'), failing('b', '80/')], null],
-  ['the path counts', [passing('a', '80/healthz'), failing('b', '80/')], null],
-  ['one that is starting does not count', [failing('a', '80/'), { ...member('b', { announces: false }) }], null],
+  ['excludes no member when all pass', [passing('a', '80/'), passing('b', '80/')], []],
+  ['excludes a failing member', [passing('a', '80/'), failing('b', '80/')], ['b']],
+  ['has no effect when all members fail', [failing('a', '80/'), failing('b', '80/')], null],
+  ['does not exclude a member without a result', [passing('a', '80/'), member('b'), failing('c', '80/')], ['c']],
+  ['has no effect when the only other member has no result', [failing('a', '80/'), member('b')], null],
+  ['does not exclude a legacy speaker', [failing('a', '80/'), passing('b', '80/'), foreign('c')], ['a']],
+  ['has no effect when the only other member is a legacy speaker', [failing('a', '80/'), foreign('c')], null],
+  ['ignores a passing result for another port', [passing('a', '81/'), failing('b', '80/')], null],
+  ['ignores a passing result for another path', [passing('a', '80/healthz'), failing('b', '80/')], null],
   [
-    'one that cannot say yet is not passed over',
+    'has no effect when the only other member is starting',
+    [failing('a', '80/'), { ...member('b', { announces: false }) }],
+    null,
+  ],
+  [
+    'does not exclude a member whose result is pending',
     [passing('a', '80/'), probing('b', '80/'), failing('c', '80/')],
     ['c'],
   ],
-  ['one that cannot say yet shows nothing', [failing('a', '80/'), probing('b', '80/')], null],
-  ['who begins takes nothing from who is well', [passing('a', '80/'), beginning('b')], ['b']],
-  ['who begins together with others waits for nobody', [probing('a', '80/'), beginning('b')], null],
+  ['has no effect when the only other result is pending', [failing('a', '80/'), probing('b', '80/')], null],
+  ['excludes the starting local node while a peer passes', [passing('a', '80/'), beginning('b')], ['b']],
+  ['does not exclude the starting local node while peers are pending', [probing('a', '80/'), beginning('b')], null],
   ['nobody', [], null],
 ]
 for (const [name, members, expected] of GATES) {
-  test(`gate: ${name}`, () => {
+  test(`a health check in the membership view: ${name}`, () => {
     const tally = new GateTally()
     const view = ringView(members, tally)
     assert.deepEqual([...(view.failing.get('80/') ?? [])], expected ?? [])
@@ -94,7 +98,7 @@ for (const [name, members, expected] of GATES) {
   })
 }
 
-test('a node that passes a check has its first session: those that fail it are planned again, and nothing else is', () => {
+test('a BGP session change on a healthy node affects only the health checks that another node fails', () => {
   const tally = new GateTally()
   const isHeard = (unheard: boolean) => {
     const well = passing('a', '80/', '81/')
@@ -109,7 +113,7 @@ test('a node that passes a check has its first session: those that fail it are p
 
 const of = (...members: RingMember[]) => JSON.stringify(Array.from(viewOf(members).fingerprints, String).toSorted())
 
-test('the fingerprint tells what decides for all Services, and nothing else', () => {
+test('a member fingerprint changes only with metadata that can affect every Service', () => {
   const base = of(passing('a', '80/'), member('b'))
   assert.equal(of(member('b', { macs: ['02:00:00:00:00:01'], version: '9' }), passing('a', '80/')), base)
   assert.equal(of(failing('a', '80/'), passing('b', '81/')), base)

@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The ring as the plan sees it: which nodes may announce, what each lacks, and whose health checks fail. */
+/**
+ * Builds the planner's view of the memberlist: which nodes may announce, which interfaces each is missing, and whose
+ * health checks fail.
+ */
 import { NodeNetworks } from '../../../plan/networks.ts'
 import type { Seniority, World } from '../../../plan/world.ts'
 import type { GateTally } from './gate-tally.ts'
 import type { Metadata } from './ring-metadata.ts'
 
 /**
- * A live member of the ring. `metadata` is null for another program's member, which counts as having everything.
- * `begins`: it is this node, and others do not count on it yet.
+ * A live memberlist member. `metadata` is null for another implementation, such as MetalLB's speaker, which is assumed
+ * to have no restrictions. `isStarting` marks the local node while its peers do not yet include it in elections.
  */
 export type RingMember = Readonly<{ name: string; metadata: Metadata | null; begins?: boolean }>
 
-/** The part of the plan's world that comes from the ring. */
+/** The part of the planner's cluster state that is derived from the memberlist. */
 export type RingView = Required<
   Pick<World, 'speakers' | 'interfaces' | 'unplugged' | 'networks' | 'hasLegacySpeaker'>
 > &
@@ -24,18 +27,23 @@ export type RingView = Required<
     unheard: NonNullable<World['unheard']>
     seniority: World['seniority']
     linkOutage?: World['linkOutage']
-    /** Has the current answer for any gate, since a Service may ask for one that is new on this node. */
+    /**
+     * Looks up the current failing members of any health check, because a Service may request a check that is new to
+     * this node.
+     */
     failing: NonNullable<World['failing']>
     /**
-     * By speaker, a text that changes with all of the above, except `failing`, and `unheard` while no node is drained. The
-     * tally reports what these change.
+     * A fingerprint per speaker that changes with all the fields above. It omits health check results, and omits BGP
+     * session state while no node is drained; the health check aggregator reports the effects of those.
      */
     fingerprints: ReadonlyMap<string, string>
   }>
 
-/** What the live members tell, this node included. News of one member costs no step for the others. */
+/**
+ * Indexes the metadata of the live members, including this node. Updating one member does not iterate over the others.
+ */
 export class Roster {
-  /** Of the members that announce. */
+  /** Metadata of the members that are announcing, by field. */
   readonly #told = {
     fingerprints: new Map<string, string>(),
     interfaces: new Map<string, Pick<ReadonlySet<string>, 'has'>>(),
@@ -51,15 +59,16 @@ export class Roster {
   }
   readonly #networks = new NodeNetworks(new Map())
   /**
-   * All speakers must elect the same node, so a rule counts only while no member is without it. A speaker that still starts
-   * counts, too: it answers before it says so.
+   * The members that do not have each election feature. All speakers must elect the same node, so a feature applies
+   * only while every member has it. Starting speakers are included, because they reply to ARP/NDP before they publish
+   * that they announce.
    */
   readonly #without = {
     seniority: new Set<string>(),
     prefersReady: new Set<string>(),
   }
 
-  /** Takes a new member, or news of a known one. */
+  /** Adds a member or updates its metadata. */
   set({ name, metadata, begins }: RingMember): void {
     this.delete(name)
     for (const rule of RULES) if (!metadata?.[rule]) this.#without[rule].add(name)
@@ -76,24 +85,28 @@ export class Roster {
     if (gates.size > 0) told.gates.set(name, gates)
     if (seniority) told.seniority.set(name, seniority)
     if (metadata.mute) told.mute.add(name)
-    // A drained node has ended its sessions itself, and begins them again if it has to.
+    // A drained node has closed its BGP sessions deliberately, and reopens them if necessary.
     if (metadata.drained) told.drained.add(name)
     else if (metadata.unheard) told.unheard.add(name)
   }
 
-  /** The member is dead, or has left. */
+  /** Removes a member that is dead or has left. */
   delete(name: string): void {
     for (const names of [...Object.values(this.#told), ...Object.values(this.#without)]) names.delete(name)
     this.#networks.delete(name)
   }
 
-  /** A copy, which later news leaves as it is. `tally` gets what the members tell about gates. */
+  /**
+   * Returns a snapshot of the members that later updates do not modify. It also passes the members' health check
+   * results to `healthResults`.
+   */
   view(tally: GateTally): RingView {
     const told = this.#told
     const [drained, unheard, fingerprints] = [new Set(told.drained), new Set(told.unheard), new Map(told.fingerprints)]
     const [beginner = null] = told.beginners
     tally.update(told.gates, { beginner, unheard })
-    // Sessions may come and go. To all Services they only matter while a node is drained; the tally knows the others.
+    // BGP sessions may flap. They affect all Services only while a node is drained; the health check aggregator covers
+    // the other cases.
     for (const name of drained.size > 0 ? unheard : []) fingerprints.set(name, `${fingerprints.get(name)} unheard`)
     return {
       speakers: new Set([...fingerprints.keys()].toSorted()),
@@ -116,10 +129,13 @@ export class Roster {
 
 const RULES = ['seniority', 'prefersReady'] as const
 
-/** `nodes`: the speakers that have come, gone or changed. `rules`: the election has other rules, or a view is missing. */
+/**
+ * The difference between two membership views. `nodes` holds the speakers that joined, left or changed. `rulesChanged`
+ * is true if the election rules differ or one view is missing.
+ */
 export type RingChange = Readonly<{ nodes: ReadonlySet<string>; rules: boolean }>
 
-/** What differs between two views. */
+/** Compares two membership views, and returns the speakers that changed and whether the election rules changed. */
 export function changedSince(before: RingView | null, now: RingView | null): RingChange {
   if (!before || !now) return { nodes: new Set(), rules: before !== now }
   const nodes = before.speakers.difference(now.speakers)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Whom a speaker of a large ring watches, and when it gives up a neighbour. test/scenarios/ has whole speakers. */
+/**
+ * Tests which peers a speaker in a large memberlist monitors with BFD, and when it declares a neighbor dead.
+ * test/scenarios/ tests complete speakers.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../../test/sim/clock.ts'
@@ -12,7 +15,10 @@ const NAMES = Array.from({ length: 60 }, (_, at) => `node-${at}`)
 /** The metadata of a speaker that announces and accepts BFD sessions on port 7947. */
 const METADATA = fromHex('4d6201 01 0001 01 03 0002 1f0b 08 0008 0123456789abcdef')
 
-/** The watches with the first neighbours are up. `answers`: whether members answer a ping. */
+/**
+ * Creates a failure detector whose sessions with its initial neighbors are up. `answers` sets whether members respond
+ * to a ping.
+ */
 function ringOf(meta: Uint8Array, { answers = false } = {}) {
   const clock = new SimClock()
   const dead: string[] = []
@@ -58,16 +64,20 @@ function ringOf(meta: Uint8Array, { answers = false } = {}) {
   return { clock, dead, state, lose, comeUp }
 }
 
-test('a speaker in a memberlist of 60 has BFD sessions with 6 neighbors', () => {
+test('BfdFailureDetector has sessions with 6 neighbors in a memberlist of 60', () => {
   assert.equal(ringOf(METADATA).state.watched.length, 6)
 })
 
 const LOSSES: [string, Readonly<{ lost: number; answers?: boolean; comeUp?: boolean }>, number][] = [
-  ['three neighbours are lost, and the next three are silent: these are dead, too', { lost: 3 }, 6],
-  ['the next ones answer a ping, but not the watch: they stay', { lost: 3, answers: true }, 3],
-  ['the next ones answer the watch, but no ping: they stay', { lost: 3, comeUp: true }, 3],
-  ['two are lost: the next ones still have others that watch them', { lost: 2 }, 2],
-  ['all six are lost: this node may be deaf, and accuses no more', { lost: 6 }, 6],
+  ['BfdFailureDetector declares unresponsive new neighbors dead after losing three at once', { lost: 3 }, 6],
+  ['BfdFailureDetector keeps new neighbors that respond to a ping but not to BFD', { lost: 3, answers: true }, 3],
+  ['BfdFailureDetector keeps new neighbors that respond to BFD but not to a ping', { lost: 3, comeUp: true }, 3],
+  ['BfdFailureDetector does not verify new neighbors after losing only two', { lost: 2 }, 2],
+  [
+    'BfdFailureDetector declares no more members dead after losing all six neighbors, since it may be isolated',
+    { lost: 6 },
+    6,
+  ],
 ]
 for (const [name, { lost, answers = false, comeUp }, expected] of LOSSES) {
   test(name, async () => {

@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the ring does with the watch: whom it watches, and what follows when the watch and the member list disagree.
+ * BFD failure detector for the memberlist. It selects the peers with which to run BFD, and resolves disagreements
+ * between BFD and gossip.
  *
- * If the port of the member list is closed, a member stays in the ring as long as it answers the watch, so each address
- * keeps one owner. No news passes then. That is safe only while both sides know each other's metadata: a node that is
- * drained would otherwise leave its addresses to one that has not heard of it. So a speaker whose metadata changes ends
- * these watches, and both sides announce without each other.
+ * If the gossip port is blocked, a member stays in the memberlist as long as its BFD session is up, so each address
+ * keeps one owner. No gossip updates pass in that state, which is safe only while both sides know each other's
+ * metadata: otherwise a drained node would leave its addresses to a peer that does not know about the drain. A speaker
+ * whose metadata changes therefore closes these sessions, and both sides announce independently.
  *
- * In a large ring, a member may die together with all that watch it. Its new neighbours get no watch with it, and a
- * watch that never came up proves nothing. So a speaker that has lost several neighbours at once also pings the new ones.
+ * In a large memberlist, a member may fail together with all of its BFD peers. Its new neighbors never establish a
+ * session with it, and a session that was never up proves nothing. A speaker that has lost several neighbors at once
+ * therefore also pings the new ones.
  */
 import type { Watched, Watches } from '../../../bfd/watches.ts'
 import type { Gossip, MemberView } from '../../../gossip/session.ts'
@@ -20,49 +22,53 @@ import { encodeMetadata, type Metadata } from './ring-metadata.ts'
 import { isLive } from './ring-search.ts'
 import { REACH, watchPeers } from './watch-peers.ts'
 
-/** Packets of a lost member arrive again, but it did not answer: ask again after this time. */
+/** Delay before retrying a failed join with a lost member whose BFD session is up again. */
 const REUNITE_MS = 1000
-/** Neighbours that were lost within this time have died together. */
+/** Neighbors that are lost within this time are treated as one correlated failure. */
 const TOGETHER_MS = 3000
-/** Time for a new neighbour to answer the watch or a ping. TCP repeats a lost first packet after a second. */
+/** Time for a new neighbor to establish BFD or respond to a ping. TCP retransmits a lost SYN after a second. */
 const ANSWER_MS = 1200
 
-/** What the ring uses of the watch. */
+/** The operations on the BFD mesh sessions that the failure detector uses. */
 export type RingWatches = Pick<Watches, 'set' | 'isUp' | 'poll' | 'stateOf' | 'close'>
 
 export type WatchHooks = Readonly<Record<'onUp' | 'onLost' | 'onEnded', (name: string) => void>>
 
 export type RingWatchOptions = Readonly<{
   node: string
-  /** Null: there is no watch. */
+  /** Creates the BFD mesh sessions, or returns null if BFD is disabled. */
   openWatches(hooks: WatchHooks): RingWatches | null
   gossip(): Pick<Gossip, 'members' | 'join' | 'answers' | 'declareDead'>
-  /** The watch has found the member dead; the member list hears of it next. */
+  /** Called when BFD detects that a member is dead, just before it is declared dead in the memberlist. */
   onLost(name: string): void
-  /** Unset: the link of this node always works. */
+  /** Returns the link monitor. Without it, the local link is assumed to be always up. */
   linkMonitor?: (() => Readonly<{ confirmPeerLoss(name: string): boolean }>) | undefined
   clock: Clock
   log: Log
 }>
 
+/** Detects failed peer speakers with BFD and declares them dead in the memberlist. */
 export class RingWatch {
   readonly lost = new LostMembers()
-  /** Null: there is no watch. */
+  /** The BFD mesh sessions, or null if BFD is disabled. */
   readonly watches: RingWatches | null
   readonly #options: RingWatchOptions
-  /** The other live members that have a watch, by name. */
+  /** The other live members that run BFD, by name. */
   readonly #live = new Map<string, MemberView>()
-  /** Members that have missed a change of our metadata. They are not watched until they are back in the ring. */
+  /**
+   * Members that have missed a change of the local metadata. They get no BFD session until they are back in the
+   * memberlist.
+   */
   readonly #uninformed = new Set<string>()
-  /** The part of our metadata that decides announcements, and when it last changed. */
+  /** The part of the local metadata that affects announcements, and the time of its last change. */
   #decisive: Uint8Array = new Uint8Array(0)
   #changedMs = 0
-  /** When the last REACH members were declared dead here. */
+  /** Times at which this node declared its most recent members dead, up to the number of mesh neighbors per side. */
   #lossesMs: readonly number[] = []
-  /** The live members of which this node is a neighbour, and those of them that are being pinged. */
+  /** This node's live neighbors in the BFD mesh, and the names of those that are being pinged. */
   #neighbours: readonly Watched[] = []
   readonly #pinged = new Set<string>()
-  /** Watched members whose watch has been up. The watch alone decides about them. */
+  /** Mesh peers whose BFD session has been up. BFD alone decides whether they are alive. */
   #heardOf = new Set<string>()
   #isClosed = false
 
@@ -81,12 +87,15 @@ export class RingWatch {
     })
   }
 
-  /** Whether the watch of a member shows that it lives. */
+  /** Returns whether the BFD session with a member is up. */
   isUp(name: string): boolean {
     return this.watches?.isUp(name) ?? false
   }
 
-  /** Takes news of a member. A suspect is asked for the answer that `hasFreshProof` needs. */
+  /**
+   * Handles a gossip update about a member. For a suspected member, it starts the BFD poll that `hasFreshProof` relies
+   * on.
+   */
   heard(member: MemberView): void {
     const { name, state } = member
     const watched = watchedOf(member)
@@ -97,19 +106,25 @@ export class RingWatch {
     else if (state !== 'dead') this.#uninformed.delete(name)
   }
 
-  /** Forgets the live members, before another member list tells of them. */
+  /** Forgets the live members, before a new gossip session reports them again. */
   forget(): void {
     this.#live.clear()
   }
 
-  /** Whether a suspect whose time is over stays in the ring: it still answers the watch, and knows our metadata. */
+  /**
+   * Returns whether a member stays in the memberlist after its suspicion timeout: it must still respond to BFD polls
+   * and know the current local metadata.
+   */
   hasFreshProof({ name, answeredMs = -Infinity }: MemberView): boolean {
     if (!this.watches?.poll(name)) return false
     if (answeredMs < this.#changedMs) this.#uninformed.add(name)
     return !this.#uninformed.has(name)
   }
 
-  /** Takes our own metadata. MAC addresses change with each Pod, and decide no announcement. */
+  /**
+   * Handles a change of the local metadata by declaring dead the members that are reachable only over BFD. MAC
+   * addresses are ignored, because they change with every Pod and affect no announcement.
+   */
   said(own: Metadata): void {
     const decisive = encodeMetadata({ ...own, macs: [], mtu: 0 })
     if (Buffer.compare(decisive, this.#decisive) === 0) return
@@ -122,7 +137,7 @@ export class RingWatch {
     }
   }
 
-  /** Watches those of the present and the lost members that are this node's share. */
+  /** Updates the BFD sessions to match this node's mesh peers among the live and the lost members. */
   update(): void {
     if (!this.watches) return
     const { node } = this.#options
@@ -137,7 +152,10 @@ export class RingWatch {
     for (const one of sinceMs < TOGETHER_MS ? this.#neighbours : []) supervise('pinging a speaker', this.#examine(one))
   }
 
-  /** Declares a new neighbour dead that answers neither the watch nor a ping, unless this node hears nobody at all. */
+  /**
+   * Declares a new neighbor dead if it responds to neither BFD nor a ping, unless this node has no BFD session up at
+   * all.
+   */
   async #examine({ name, start }: Watched): Promise<void> {
     if (this.#heardOf.has(name) || this.#pinged.has(name)) return
     const { gossip, clock } = this.#options
@@ -154,13 +172,16 @@ export class RingWatch {
     this.watches?.close()
   }
 
-  /** The suspects that would be dead without the watch. */
+  /** Returns the suspected members that only their BFD session keeps alive. */
   #keptByWatch(): readonly string[] {
     const members = this.#options.gossip().members()
     return members.flatMap(({ name, state, detour }) => (state === 'suspect' && detour?.way === 'watch' ? name : []))
   }
 
-  /** Packets pass again between us and a member that is dead here. We are dead there, too, so both must hear of it. */
+  /**
+   * Rejoins a dead member whose BFD session is up again. That member also considers this node dead, so both sides need
+   * the state exchange.
+   */
   async #reunite(name: string): Promise<void> {
     const place = this.lost.get(name)
     if (!place || this.#isClosed || !this.isUp(name)) return

@@ -49,7 +49,7 @@ function member(name: string, host: number, fields: Partial<MemberView> = {}): M
   return { name, ...at(host), meta: META, state: 'alive', incarnation: 1, sinceMs: 0, ...fields }
 }
 
-/** The ring of node `a` with a scripted member list and a scripted watch, whose calls are recorded. */
+/** Creates the speaker list of node `a` with a fake gossip session and fake BFD sessions, whose calls are recorded. */
 async function rig({ watched = true } = {}) {
   const clock = new SimClock()
   const notes: string[] = []
@@ -119,14 +119,14 @@ async function rig({ watched = true } = {}) {
   return { ring, clock, world, hooks, up, take, lines, heard }
 }
 
-test('join ends when the others were heard', async () => {
+test('SpeakerList.join resolves as soon as the peers respond', async () => {
   const { ring, clock, take } = await rig()
   await ring.join()
   assert.equal(clock.monotonicMs(), 0)
   assert.deepEqual(take(), ['0 join 10.0.0.2', '0 change'])
 })
 
-test('join waits 2 s at most for those that do not answer; until then nothing is to be planned', async () => {
+test('SpeakerList.join waits at most 2 s for unresponsive peers, and provides no view until then', async () => {
   const { ring, clock, world, take } = await rig()
   world.joining = NEVER
   const joined = ring.join()
@@ -138,7 +138,7 @@ test('join waits 2 s at most for those that do not answer; until then nothing is
   assert.deepEqual(take(), ['0 join 10.0.0.2', '2000 change'])
 })
 
-test('who does not answer is asked again: soon, then less often, then every minute', async () => {
+test('SpeakerList retries an unresponsive peer with exponential backoff, up to once a minute', async () => {
   const { ring, clock, world, take } = await rig()
   world.joining = Promise.resolve(0)
   await ring.join()
@@ -147,7 +147,7 @@ test('who does not answer is asked again: soon, then less often, then every minu
   assert.deepEqual(asked, [0, 500, 1500, 3500, 7500, 15_500, 30_500, 60_500, 120_500, 180_500])
 })
 
-test('who is there is not asked; who answers at last begins the count anew', async () => {
+test('SpeakerList skips joined members and resets the backoff after a successful join', async () => {
   const { ring, clock, world, take, heard } = await rig()
   world.peers = [at(2), at(3)]
   world.joining = Promise.resolve(0)
@@ -171,7 +171,7 @@ test('who is there is not asked; who answers at last begins the count anew', asy
   assert.ok(take().some((note) => note.endsWith('join 10.0.0.2')))
 })
 
-test('of many a few are asked; those of whom they tell are not asked, the others are', async () => {
+test('SpeakerList joins many peers in batches, and skips those that an earlier batch reported', async () => {
   const { ring, clock, world, take, heard } = await rig()
   world.peers = Array.from({ length: 30 }, (_, peer) => at(peer + 2))
   const joining = Promise.withResolvers<number>()
@@ -189,7 +189,7 @@ test('of many a few are asked; those of whom they tell are not asked, the others
   assert.deepEqual(asked, [`0 join ${silent.map(({ address }) => address).join()}`])
 })
 
-test('looking for others while they are looked for already does not make it look more often', async () => {
+test('SpeakerList does not increase the join frequency after concurrent join rounds', async () => {
   const { ring, clock, world, take } = await rig()
   await ring.join()
   const joining = Promise.withResolvers<number>()
@@ -204,14 +204,14 @@ test('looking for others while they are looked for already does not make it look
   assert.equal(take().length, 3)
 })
 
-test('before it has joined it does not look for others on its own', async () => {
+test('SpeakerList.joinMissing does nothing before the first join', async () => {
   const { ring, clock, take } = await rig()
   ring.seek()
   await clock.advance(10_000)
   assert.deepEqual(take(), [])
 })
 
-test('only what is new is said', async () => {
+test('SpeakerList.updateMetadata gossips only when the metadata changes', async () => {
   const { ring, clock, take } = await rig()
   await ring.join()
   take()
@@ -225,17 +225,21 @@ test('only what is new is said', async () => {
   ring.say({ announces: true })
   ring.say({ gates: new Map([['80/', 'passing']]) })
   await clock.advance(0)
-  assert.deepEqual(take(), ['0 meta 7947', '0 meta 7947', '0 change'], 'one change in one turn')
+  assert.deepEqual(
+    take(),
+    ['0 meta 7947', '0 meta 7947', '0 change'],
+    'listeners must be notified once per event loop iteration',
+  )
 })
 
-test('without a watch it says so, and watches nobody', async () => {
+test('SpeakerList without BFD publishes port 0 and opens no BFD session', async () => {
   const { take, heard, world, ring, hooks } = await rig({ watched: false })
-  assert.deepEqual(take(), ['0 meta 0'], 'nobody listens yet')
+  assert.deepEqual(take(), ['0 meta 0'], 'no listener is registered yet')
   heard(member('b', 2))
   assert.deepEqual([world.watching, hooks.gossip?.hasProofOfLife('b'), ring.watchOf('b')], [[], false, null])
 })
 
-test('live members with a watch are watched, the dead are looked for, and those that have left are not', async () => {
+test('SpeakerList keeps BFD sessions to live, suspected and dead members, but not to those that left or have no BFD', async () => {
   const { heard, world, clock } = await rig()
   const bare = { meta: new Uint8Array(0) }
   heard(
@@ -250,7 +254,7 @@ test('live members with a watch are watched, the dead are looked for, and those 
   assert.deepEqual(watching.toSorted(), ['b 10.0.0.2 7947', 'c 10.0.0.3 7947', 'd 10.0.0.4 7947'])
 })
 
-test('who starts anew is watched anew, and the log says that it is there again', async () => {
+test('SpeakerList renews the BFD session of a restarted member and logs it as alive again', async () => {
   const { ring, heard, world, clock, lines } = await rig()
   await ring.join()
   const starts = ['0123456789abcdef', '0123456789abcdef', '0000000000000001']
@@ -264,7 +268,7 @@ test('who starts anew is watched anew, and the log says that it is there again',
   assert.equal(lines.filter((line) => line.includes('the speaker of node b is alive')).length, 2)
 })
 
-test('the view has live members; of ourselves what was told, and that we announce', async () => {
+test('SpeakerList.view contains the live members, and the local node as announcing with its published metadata', async () => {
   const { ring, heard } = await rig()
   await ring.join()
   ring.say({ lacking: new Set(['eth9']), macs: [], mute: false, mtu: 0 })
@@ -274,26 +278,26 @@ test('the view has live members; of ourselves what was told, and that we announc
   assert.equal(view?.interfaces.get('a')?.has('eth9'), false)
 })
 
-test('MAC addresses of members are known, of the dead as well', async () => {
+test('SpeakerList.hasMac recognizes the published MAC address of a dead member', async () => {
   const { ring, heard } = await rig()
   heard(member('b', 2, { state: 'dead' }))
   assert.deepEqual([ring.hasMac('02:00:00:00:00:07'), ring.hasMac('02:00:00:00:00:08')], [true, false])
 })
 
-test('a speaker of MetalLB, which does not say its MAC address, is known by that of its node', async () => {
+test('SpeakerList.hasMac recognizes a MetalLB speaker through the neighbor table', async () => {
   const { ring, heard } = await rig()
   heard(member('d', 4, { meta: new Uint8Array(0) }))
   assert.deepEqual([ring.hasMac('02:00:00:00:00:04'), ring.hasMac('02:00:00:00:00:05')], [true, false])
 })
 
-test('what the watch has lost is dead', async () => {
+test('SpeakerList declares a member dead when its BFD session is lost', async () => {
   const { hooks, take, lines } = await rig()
   hooks.watch?.onLost('b')
   assert.deepEqual(take(), ['0 dead b'])
   assert.match(lines.at(-1) ?? '', /node b has fallen silent/)
 })
 
-test('a dead one that is heard again is told all, until it answers', async () => {
+test('SpeakerList retries joining a dead member whose BFD session comes up until it responds', async () => {
   const { ring, hooks, take, heard, world, up, clock } = await rig()
   await ring.join()
   heard(member('b', 2, { state: 'dead' }))
@@ -310,7 +314,7 @@ test('a dead one that is heard again is told all, until it answers', async () =>
   assert.ok(!told.some((note) => note.startsWith('3000')))
 })
 
-test('a live one whose watch comes up is told nothing', async () => {
+test('SpeakerList does not rejoin a live member whose BFD session comes up', async () => {
   const { ring, hooks, take, heard, up, clock } = await rig()
   await ring.join()
   heard(member('b', 2))
@@ -322,7 +326,7 @@ test('a live one whose watch comes up is told nothing', async () => {
   assert.deepEqual(take(), [])
 })
 
-test('leaving: nobody is watched, then others are told, and 500 ms later, or more for many, it is over; news change nothing any more', async () => {
+test('SpeakerList.leave closes BFD, broadcasts the leave, waits 500 ms plus time per Service, and ignores later updates', async () => {
   const { ring, clock, take, heard } = await rig()
   await ring.join()
   heard(member('b', 2))
@@ -338,16 +342,16 @@ test('leaving: nobody is watched, then others are told, and 500 ms later, or mor
   await clock.advance(1)
   await left
   await clock.advance(120_000)
-  assert.deepEqual(take(), [], 'nobody is looked for')
+  assert.deepEqual(take(), [], 'no join may be attempted after leaving')
 })
 
 const ALONE: [string, MemberView[]][] = [
-  ['nobody else is there', []],
-  ['the other one is dead', [member('b', 2, { state: 'dead' })]],
-  ['the other one only begins', [member('b', 2, { meta: encodeMetadata({ ...METADATA, announces: false }) })]],
+  ['there is no peer', []],
+  ['the only peer is dead', [member('b', 2, { state: 'dead' })]],
+  ['the only peer is still starting', [member('b', 2, { meta: encodeMetadata({ ...METADATA, announces: false }) })]],
 ]
 for (const [name, others] of ALONE) {
-  test(`leaving waits for nobody where ${name}`, async () => {
+  test(`SpeakerList.leave skips the handover delay when ${name}`, async () => {
     const { ring, clock, heard } = await rig()
     await ring.join()
     heard(...others)
@@ -356,7 +360,7 @@ for (const [name, others] of ALONE) {
   })
 }
 
-test('who was taken for dead says again what is its own, unless it leaves', async () => {
+test('SpeakerList triggers a re-announcement after refuting a dead message, unless it is leaving', async () => {
   const { ring, take, hooks, lines } = await rig()
   await ring.join()
   take()
@@ -369,13 +373,13 @@ test('who was taken for dead says again what is its own, unless it leaves', asyn
   assert.deepEqual(take(), [])
 })
 
-test('leaving before it has joined waits for nobody', async () => {
+test('SpeakerList.leave skips the handover delay before the first join', async () => {
   const { ring, clock } = await rig()
   await ring.leave(1)
   assert.equal(clock.monotonicMs(), 0)
 })
 
-test('after a pause a member is heard; nobody answers: 2 s, and the log says so', async () => {
+test('SpeakerList.resync waits at most 2 s for a peer, and logs the timeout', async () => {
   const { ring, clock, world, heard, lines } = await rig()
   await ring.join()
   heard(member('b', 2))
@@ -388,7 +392,7 @@ test('after a pause a member is heard; nobody answers: 2 s, and the log says so'
   assert.match(lines.at(-1) ?? '', /no other speaker answers/)
 })
 
-test('after a pause it waits for nobody where nobody is, or before it has joined', async () => {
+test('SpeakerList.resync returns immediately before the first join or without live peers', async () => {
   const { ring, clock, world, heard } = await rig()
   world.resyncing = NEVER
   heard(member('b', 2))
@@ -399,7 +403,7 @@ test('after a pause it waits for nobody where nobody is, or before it has joined
   assert.equal(clock.monotonicMs(), 0)
 })
 
-test('what cannot be read is told once, while some do not answer', async () => {
+test('SpeakerList warns once about undecryptable messages while peers do not respond', async () => {
   const { ring, clock, world, lines } = await rig()
   const told = () => lines.filter((line) => line.includes('otherRing')).length
   world.joining = Promise.resolve(0)
@@ -413,7 +417,7 @@ test('what cannot be read is told once, while some do not answer', async () => {
   assert.equal(told(), 1)
 })
 
-test('closing ends both, and nobody is looked for any more', async () => {
+test('SpeakerList.close closes BFD and gossip, and stops the join loop', async () => {
   const { ring, clock, world, take } = await rig()
   world.joining = Promise.resolve(0)
   await ring.join()

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The speakers of a cluster, and which of them live. They speak memberlist's protocol, as MetalLB's speakers do. Our
- * speakers also watch each other more closely, which finds a dead node in a fraction of a second. The ring spreads this
- * by memberlist's own messages, and a speaker that was wrongly declared dead protests there.
+ * Tracks the speakers of a cluster and which of them are alive. Speakers use the memberlist protocol, as MetalLB's do.
+ * They also run BFD between each other, which detects a dead node in a fraction of a second. Such failures are spread
+ * with standard memberlist messages, and a speaker that was wrongly declared dead refutes them in the usual way.
  *
- * This class connects the parts: gossip knows the members, the watch observes them, and the plan gets the view of both.
+ * `SpeakerList` connects the parts: gossip maintains the members, the BFD failure detector monitors them, and the
+ * planner receives the combined view.
  */
 import type { Gossip, MemberView } from '../../../gossip/session.ts'
 import { type Clock, sleep, type Timer, within } from '../../../lib/clock.ts'
@@ -23,43 +24,50 @@ import { isLive, RingSearch } from './ring-search.ts'
 import { type RingView, Roster } from './ring-view.ts'
 import { RingWatch, type RingWatchOptions } from './ring-watch.ts'
 
-/** The first plan waits this long for the others to be found. */
+/** Maximum time for which the first plan waits for peers to be found. */
 const JOIN_MS = 2000
-/** Another machine has our name: it may be free after this time. */
+/** Delay before joining again while another machine uses this node's name. */
 const AWAY_MS = 5000
-/** By then each side has given up the addresses of the other, and clients can be told the right owner. */
+/**
+ * Delay before re-announcing after a partition heals. By then each side has released the other's addresses, so clients
+ * learn the correct owner.
+ */
 const REUNITED_MS = 1000
-/** Most names of dead members to remember, since names can be made up. */
+/** Maximum number of dead members' names to remember, since names can be forged. */
 const MOST_DEAD = 1024
-/** After a pause: how long the ring has to answer before this node goes on with what it knew. */
+/** Time to wait for a peer after a process pause. After that, this node continues with the members that it knew. */
 const RESYNC_MS = 2000
-/** Time limit for sending our last message. */
+/** Timeout for broadcasting the leave message. */
 const LEAVE_MS = 1000
-/** Then others plan and announce our addresses while we still answer: for this time, and longer for many Services. */
+/**
+ * Time for which a leaving node keeps replying while its peers plan and announce its addresses. It grows with the
+ * number of Services, up to a maximum.
+ */
 const HANDOVER_MS = 500
 const HANDOVER_MS_PER_SERVICE = 0.5
 const LONGEST_HANDOVER_MS = 3000
 
 export type RingOptions = Readonly<{
   node: string
-  /** Port of our own watch; 0: there is none. */
+  /** UDP port of the local BFD failure detector, or 0 if it is disabled. */
   watchPort: number
-  /** Random, new for each process. */
+  /** Random ID that is unique to this process. */
   start: string
   openGossip(meta: Uint8Array): Promise<Gossip>
   openWatches: RingWatchOptions['openWatches']
   linkMonitor?: RingWatchOptions['linkMonitor']
   discovery: Discovery
-  /** The MAC address at which the kernel reaches a member; null if it does not know. */
+  /** Returns the MAC address of a member from the kernel's neighbor table, or null if there is no entry. */
   macOf(address: string): string | null
   clock: Clock
   log: Log
-  /** Others declared this node dead, and may have announced its addresses. */
+  /** Called when peers have declared this node dead and may have announced its addresses. */
   onRefuted(): void
 }>
 
+/** Maintains the set of live speakers from memberlist gossip and BFD, and publishes this node's metadata to them. */
 export class Ring {
-  /** What members tell about health gates, as of the last view. */
+  /** The health check results of all members, as of the most recent view. */
   readonly gates = new GateTally()
   readonly #options: RingOptions
   #gossip: Gossip
@@ -74,16 +82,16 @@ export class Ring {
   /** The other live members, by name. */
   readonly #others = new Map<string, MemberView>()
   readonly #roster = new Roster()
-  /** The same as a list, and the view, until the next change. */
+  /** Caches the list of live peers and the membership view until the next change. */
   #known: { others?: readonly MemberView[]; view?: RingView } = {}
   #state = INITIAL_JOIN_STATE
   #changed = false
   #isHandingOver = false
   #return: Timer | undefined
-  /** Resolves when the others have heard of this speaker. */
+  /** Resolves when the peers have learned about this speaker. */
   #appearing: Promise<unknown> = Promise.resolve()
 
-  /** Use `open`. */
+  /** Creates a speaker list on an open gossip session. Use `open` instead of calling this directly. */
   constructor(options: RingOptions, gossip: Gossip, own: Metadata) {
     this.#options = options
     this.#gossip = this.#listenTo(gossip)
@@ -102,7 +110,7 @@ export class Ring {
     if (!this.#watch.watches) this.say({ watchPort: 0 })
   }
 
-  /** Binds the sockets. Throws a Fault if it cannot. */
+  /** Creates the speaker list and binds its sockets. Throws OperationalError if they cannot be bound. */
   static async open(options: RingOptions): Promise<Ring> {
     const own: Metadata = {
       announces: false,
@@ -122,7 +130,7 @@ export class Ring {
     return new Ring(options, await options.openGossip(encodeMetadata(own)), own)
   }
 
-  /** The listener is called when something that decides announcements may have changed. */
+  /** Registers a listener that is called when a membership change may affect announcements. */
   onChange(listener: () => void): void {
     this.#listeners.push(listener)
   }
@@ -158,7 +166,10 @@ export class Ring {
     return gossip
   }
 
-  /** Searches for the others. Resolves when it has found them, or soon. Goes on for those that did not answer. */
+  /**
+   * Joins the memberlist. Resolves when the peers are found or after a short timeout, and keeps retrying unresponsive
+   * peers in the background.
+   */
   async join(): Promise<void> {
     await this.#enter()
     this.#dispatch({ type: 'joinCompleted' })
@@ -166,7 +177,10 @@ export class Ring {
     this.#tell()
   }
 
-  /** Searches for the others. While another machine has our name, stays out of the ring and does not resolve. */
+  /**
+   * Runs join attempts. While another machine uses this node's name, it stays out of the memberlist and does not
+   * resolve.
+   */
   async #enter(): Promise<void> {
     do {
       const search = this.#search.run().then(() => this.#appear())
@@ -178,9 +192,10 @@ export class Ring {
   }
 
   /**
-   * Lets the others hear of this speaker, which has only listened so far. MetalLB's speakers give up addresses as soon as
-   * they hear of a member, so beside them this waits until we answer. Ours wait for `announces` in the metadata.
-   * A speaker also waits while the others take its unwatched predecessor for alive: addresses would move away and back.
+   * Broadcasts `alive` for this speaker, which has only observed the memberlist so far. MetalLB's speakers release
+   * addresses as soon as they learn of a member, so if any are present, this waits until the node replies to ARP/NDP.
+   * metallb-ts speakers wait for `announces` in the metadata instead. It also waits while peers consider a previous
+   * instance without BFD alive, because addresses would otherwise move away and back.
    */
   async #appear(): Promise<void> {
     const { predecessor } = this.#gossip
@@ -189,13 +204,16 @@ export class Ring {
       this.others().some(({ meta }) => !decodeMetadata(meta))
     if (this.#gossip.isHidden && !this.#state.isLeaving && (this.#own.announces || !mustWait())) {
       this.#gossip.appear()
-      // The search finds those that were hidden, too, when we asked them.
+      // This join round finds the speakers that were also only observing during the previous one.
       this.#appearing = Promise.all([this.#gossip.resync(), this.#search.run()])
     }
     await this.#appearing
   }
 
-  /** Leaves the ring if another machine turns out to have our name after we have joined. */
+  /**
+   * Withdraws from the memberlist when a node name conflict is detected after the join, and rejoins once the name is
+   * free.
+   */
   async #yield(): Promise<void> {
     if (this.#dispatch({ type: 'conflictDetected' }) !== 'withdraw') return
     const { announces } = this.#own
@@ -207,7 +225,7 @@ export class Ring {
     this.say({ announces })
   }
 
-  /** Leaves the ring, and opens it again after AWAY_MS. */
+  /** Closes the gossip session and opens a new one after the name conflict backoff. */
   async #stayAway(): Promise<void> {
     this.#search.stop()
     this.#gossip.close()
@@ -229,12 +247,14 @@ export class Ring {
     return { address: self?.address ?? '', incarnation: self?.incarnation ?? 0, announces: this.#own.announces }
   }
 
-  /** Searches now for speakers that are not in the ring: something that may have kept them away has changed. */
+  /**
+   * Starts a join round for the missing speakers immediately. Call it after a change that may have made them reachable.
+   */
   seek(): void {
     if (this.#state.phase === 'joined' && !this.#state.isLeaving) supervise('looking for speakers', this.#search.run())
   }
 
-  /** Tells the others what has changed about this node. */
+  /** Merges the fields into this node's metadata, and gossips the result if it has changed. */
   say(fields: Partial<Metadata>): void {
     this.#own = { ...this.#own, ...fields }
     const bytes = encodeMetadata(this.#own)
@@ -245,26 +265,29 @@ export class Ring {
     this.#tell()
   }
 
-  /** Tells the others whether this node is drained. `isHandingOver`: it still answers as if it were not. */
+  /**
+   * Publishes whether this node is drained. While `isHandingOver` is set, the node keeps replying as if it were not.
+   */
   sayDrain({ drained, isHandingOver }: DrainStep): void {
     this.#isHandingOver = isHandingOver
     this.say({ drained })
     this.#tell()
   }
 
-  /** Why this speaker stays out of the ring; null if it does not. */
+  /** Why this speaker stays out of the memberlist, or null if there is no node name conflict. */
   get absence(): string | null {
     if (!hasNameConflict(this.#state)) return null
     return `stays out of the ring: another machine is node "${this.#options.node}" as well`
   }
 
-  /** Null while nothing is known; then nothing must be planned. */
+  /** Returns the planner's view of the members, or null before the first join, when nothing may be planned. */
   view(): RingView | null {
     return hasJoined(this.#state) ? (this.#known.view ??= this.#newView()) : null
   }
 
   #newView(): RingView {
-    // What others do not know about us must not decide here either, so this reads our metadata as it was sent.
+    // Use the metadata as it was published, because state that peers do not know must not affect the local election
+    // either.
     const metadata = decodeMetadata(this.#published)
     const begins = metadata?.announces === false
     const drained = metadata?.drained === true && !this.#isHandingOver
@@ -278,38 +301,43 @@ export class Ring {
     return this.#gossip.members()
   }
 
-  /** The other members that live, as of the last change. */
+  /** Returns the other live members, as of the most recent change. */
   others(): readonly MemberView[] {
     this.#known.others ??= [...this.#others.values()]
     return this.#known.others
   }
 
-  /** Addresses at which speakers should be, if this one reaches none of them; otherwise empty. */
+  /**
+   * Returns the addresses of the expected speakers if this speaker reaches none of them, and otherwise an empty list.
+   */
   unreached(): readonly string[] {
     return this.isAlone ? this.absent() : []
   }
 
-  /** Addresses at which speakers should be, and none of the ring is. */
+  /** Returns the discovered speaker addresses at which the memberlist has no member. */
   absent(): readonly string[] {
     return this.#state.phase === 'joined' ? this.#search.absent() : []
   }
 
-  /** Whether the missing speakers seem to have another key. */
+  /** Whether the missing speakers appear to use a different encryption key. */
   get hearsOtherKey(): boolean {
     return this.#search.hearsOtherKey
   }
 
-  /** Whether no other member lives. */
+  /** Whether no other member is alive. */
   get isAlone(): boolean {
     return this.#others.size === 0
   }
 
-  /** The state of the watch of a member, in the words of RFC 5880; null if it has none. */
+  /** Returns the state of the BFD session with a member, as named in RFC 5880, or null if there is no session. */
   watchOf(name: string): string | null {
     return this.#watch.watches?.stateOf(name) ?? null
   }
 
-  /** Whether a MAC address is that of a member, alive or lately dead. For MetalLB's speakers the kernel is asked. */
+  /**
+   * Returns whether a MAC address belongs to a live or recently dead member. MetalLB's speakers publish no MAC
+   * addresses, so they are looked up in the kernel's neighbor table.
+   */
   hasMac(mac: string): boolean {
     const { macOf } = this.#options
     return this.members().some(
@@ -317,20 +345,26 @@ export class Ring {
     )
   }
 
-  /** Asks a member after a pause what happened meanwhile, so that our protest is out before this node answers again. */
+  /**
+   * Runs a push/pull with a peer after a process pause, so that any `dead` message about this node is refuted before it
+   * replies to ARP/NDP again.
+   */
   async resync(): Promise<void> {
     if (!hasJoined(this.#state) || this.isAlone) return
     const heard = await within(this.#options.clock, RESYNC_MS, this.#gossip.resync())
     if (heard !== true) this.#options.log.warn('no other speaker answers; going on with the members known before', {})
   }
 
-  /** Lets others take over this number of Services while we still answer. Resolves when they had time for it. */
+  /**
+   * Leaves the memberlist. Resolves when the peers have had time to take over `serviceCount` Services, during which
+   * this node should keep replying.
+   */
   async leave(services: number): Promise<void> {
     this.#dispatch({ type: 'leave' })
     this.#search.stop()
     const view = this.view()
     this.#watch.close()
-    if (hasNameConflict(this.#state)) return // others would take it for the leave of the machine with our name
+    if (hasNameConflict(this.#state)) return // Peers would apply the leave message to the other machine with this name.
     await this.#gossip.leave(LEAVE_MS)
     if (!view || view.speakers.size < 2) return
     const forAllMs = Math.min(HANDOVER_MS + services * HANDOVER_MS_PER_SERVICE, LONGEST_HANDOVER_MS)
@@ -345,23 +379,28 @@ export class Ring {
     this.#gossip.close()
   }
 
-  /** A member declared us dead. Our protest is out, but clients still believe what it has announced meanwhile. */
+  /**
+   * Called after refuting a `dead` message about this node. It triggers a re-announcement, because neighbor caches may
+   * point to the node that took over.
+   */
   #accused(from: string): void {
     this.#said.accused(from)
     if (!this.#state.isLeaving) this.#options.onRefuted()
   }
 
-  /** Takes news of a member from gossip. */
+  /** Handles a gossip update about a member. */
   #heard(member: MemberView): void {
     const { name, state, meta } = member
     this.#tell()
     if (name !== this.#options.node) this.#note(member)
     this.#watch.heard(member)
     if (state === 'dead') this.#dead.add(name)
-    if (state === 'dead' && this.unreached().length > 0) this.seek() // the last one: this node may be cut off
+    // The last peer is gone, so this node may be the partitioned one.
+    if (state === 'dead' && this.unreached().length > 0) this.seek()
     const [oldest] = this.#dead.size > MOST_DEAD ? this.#dead : []
     if (oldest !== undefined) this.#dead.delete(oldest)
-    // The member was cut off, and declared us dead as well. A speaker that starts again has announced nothing.
+    // A member that returns from a partition has declared this node dead too. A restarted speaker, in contrast, has
+    // announced nothing.
     const isBack = state === 'alive' && this.#dead.delete(name) && decodeMetadata(meta)?.announces !== false
     if (isBack) this.#options.clock.after(REUNITED_MS, () => this.#state.isLeaving || this.#options.onRefuted())
   }
@@ -375,7 +414,9 @@ export class Ring {
     } else if (this.#others.delete(name)) this.#roster.delete(name)
   }
 
-  /** Runs once for all changes of one turn. */
+  /**
+   * Invalidates the cached view and notifies the listeners, once for all changes in the current event loop iteration.
+   */
   #tell(): void {
     this.#known = {}
     if (this.#changed) return

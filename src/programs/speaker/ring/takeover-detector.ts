@@ -7,23 +7,29 @@
  */
 import { ROUND_INTERVAL_MS } from '../../../l2/burst.ts'
 
-/** The third of the five rounds of an announcement comes later than this, and a peer notices a lost carrier sooner. */
+/**
+ * Minimum duration of a conflict that proves a takeover. The third of the five gratuitous ARP rounds comes later than
+ * this, and a peer notices a lost carrier sooner.
+ */
 const MIN_CONFLICT_MS = 2000
-/** One round may be lost. After a longer silence, a packet belongs to a new announcement. */
+/**
+ * Maximum gap between packets of one announcement, which allows for one lost round. A later packet belongs to a new
+ * announcement.
+ */
 const MAX_SILENCE_MS = 2.5 * ROUND_INTERVAL_MS
 
 export class TakeoverDetector {
   readonly #isAnnounced: (ip: string) => boolean
   #conflict: { ip: string; firstMs: number; lastMs: number } | undefined
 
-  /** `isAnnounced` returns whether this node announces the address now. */
+  /** Creates a detector. `isAnnounced` returns whether this node currently announces an address. */
   constructor(isAnnounced: (ip: string) => boolean) {
     this.#isAnnounced = isAnnounced
   }
 
   /**
-   * Records a packet in which a peer claims `ip`, and returns whether that proves a takeover. Conflicts are rate-limited, so the
-   * later packets may be about other addresses than the first.
+   * Records a packet in which a peer claims `ip`, and returns whether the conflict has lasted long enough to prove a
+   * takeover. Conflicts are rate-limited, so later packets may be about other addresses than the first.
    */
   recordConflict(ip: string, nowMs: number): boolean {
     const conflict = this.#conflict

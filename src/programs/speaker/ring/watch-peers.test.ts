@@ -10,11 +10,11 @@ const nodes = (count: number): string[] => Array.from({ length: count }, (_, i) 
 const hexOf = (name: string): string => hash('sha256', name)
 
 const SIZES: [string, number, number][] = [
-  ['alone there is nobody to watch', 1, 0],
-  ['two watch each other', 2, 1],
-  ['up to 32 everybody watches everybody', 32, 31],
-  ['above that, 3 on either side', 33, 6],
-  ['and no more among many', 1000, 6],
+  ['selectBfdMeshPeers returns no peer for a single member', 1, 0],
+  ['selectBfdMeshPeers pairs two members with each other', 2, 1],
+  ['selectBfdMeshPeers builds a full mesh for up to 32 members', 32, 31],
+  ['selectBfdMeshPeers returns 3 neighbors on each side for 33 members', 33, 6],
+  ['selectBfdMeshPeers returns only 6 neighbors for 1,000 members', 1000, 6],
 ]
 for (const [name, members, expected] of SIZES) {
   test(name, () => {
@@ -25,13 +25,13 @@ for (const [name, members, expected] of SIZES) {
   })
 }
 
-test('the order is that of SHA-256 of the names, byte by byte', () => {
+test('selectBfdMeshPeers orders peers by the SHA-256 of their names', () => {
   // printf %s NAME | sha256sum: n2 0480…, n1 676b…, n3 8721…, n4 8845…
   const members = ['n1', 'n2', 'n3', 'n4']
   assert.deepEqual(watchPeers('n1', members), ['n3', 'n4', 'n2'])
 })
 
-test('of 33 members the 3 next and the 3 before on the ring are watched', () => {
+test('selectBfdMeshPeers returns the 3 successors and 3 predecessors on the hash ring of 33 members', () => {
   const members = nodes(33)
   const ring = members.toSorted((a, b) => (hexOf(a) < hexOf(b) ? -1 : 1))
   const at = ring.indexOf('node5')
@@ -39,7 +39,7 @@ test('of 33 members the 3 next and the 3 before on the ring are watched', () => 
   assert.deepEqual(watchPeers('node5', members), around)
 })
 
-test('members named twice, or self missing, change nothing', () => {
+test('selectBfdMeshPeers gives the same result with duplicate members or without the local node', () => {
   const members = nodes(40)
   const expected = watchPeers('node7', members)
   assert.deepEqual(watchPeers('node7', [...members, ...members]), expected)
@@ -52,7 +52,7 @@ test('members named twice, or self missing, change nothing', () => {
   )
 })
 
-test('if one watches another, the other watches it, whatever the order they heard of each other in', () => {
+test('selectBfdMeshPeers is symmetric, regardless of the order of the members', () => {
   const names = fc.uniqueArray(fc.string({ minLength: 1, maxLength: 12, unit: 'grapheme' }), {
     minLength: 2,
     maxLength: 60,

@@ -1,17 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Decides which members watch each other. All know the same members, so both ends of a watch get the same result. */
+/**
+ * Selects the pairs of members that run BFD with each other. All members know the same member set, so both ends of a
+ * session compute the same result.
+ */
 import { hash } from 'node:crypto'
 import { MOST_MEMBERS } from '../../../gossip/members.ts'
 import { remember } from '../../../lib/remember.ts'
 
-/** Up to this number of members, all watch each other. */
+/** Maximum number of members that form a full BFD mesh. */
 const FULL_MESH = 32
-/** Above it, each has a watch with this number of members after it on a ring, and with as many before it. */
+/**
+ * Number of successors, and also of predecessors, on the hash ring with which each member runs BFD when the cluster is
+ * too large for a full mesh.
+ */
 export const REACH = 3
 
 /**
- * The members that `self` has a watch with, in their order on the ring of SHA-256 of their names. If a is among those
- * of b, b is among those of a. `self` need not be in `members`: it counts as one of them.
+ * Returns the members with which `self` runs BFD, in their order on the hash ring of the SHA-256 of their names. The
+ * relation is symmetric. `self` is treated as a member even if it is not in `members`.
  */
 export function watchPeers(self: string, members: readonly string[]): string[] {
   const names = [...new Set(members).add(self)]
@@ -28,10 +34,10 @@ function stepsUpTo(last: number): number[] {
   return Array.from({ length: last }, (_, at) => at + 1)
 }
 
-/** By name, since each change of one member is followed by a look at all of them. */
+/** Hash ring positions by name. They are cached because each change of one member triggers a pass over all members. */
 const places = new Map<string, number>()
 
-/** The first 48 bits of the hash. */
+/** Returns a member's position on the hash ring: the first 48 bits of the SHA-256 of its name. */
 function placeOf(name: string): number {
   const known = places.get(name)
   if (known !== undefined) return known

@@ -39,7 +39,7 @@ const need = (fields: Partial<Peer> = {}, near: Partial<Near> = {}, profile: Par
 const place = (found: BfdNeed | null) =>
   found && [found.address, found.local, found.link ?? '-', found.device ?? '-'].join(' ')
 
-test('a bare profile: what FRR takes for unset', () => {
+test("buildBfdSessionConfig uses FRR's defaults for unset profile fields", () => {
   assert.deepEqual(need()?.timers, {
     transmitMs: 300,
     receiveMs: 300,
@@ -56,36 +56,51 @@ const heard = { neighbour: 'fe80::1' }
 const OFF_LINK = { address: ip('198.51.100.1') }
 const ON_LINK = { link: 'eth0', isOnLink: true, source: '192.168.1.10' }
 const PLACES: readonly (readonly [string, Partial<Peer>, Partial<Near>, string | null])[] = [
-  ['over the link that it is on', {}, {}, '192.168.1.1 192.168.1.10 eth0 -'],
-  ['over several hops where that is said', { ebgpMultiHop: true }, {}, '192.168.1.1 0.0.0.0 - -'],
-  ['over several hops where it is on no link', OFF_LINK, {}, '198.51.100.1 0.0.0.0 - -'],
-  ['over one hop by an on-link route', OFF_LINK, { route: ON_LINK }, '198.51.100.1 192.168.1.10 eth0 -'],
+  ['uses single-hop BFD for a directly connected peer', {}, {}, '192.168.1.1 192.168.1.10 eth0 -'],
+  ['uses multihop BFD if ebgpMultiHop is set', { ebgpMultiHop: true }, {}, '192.168.1.1 0.0.0.0 - -'],
+  ['uses multihop BFD for a peer that is not on a local link', OFF_LINK, {}, '198.51.100.1 0.0.0.0 - -'],
   [
-    'over several hops by a gateway inside our prefix',
+    'uses single-hop BFD for a peer with an on-link route',
+    OFF_LINK,
+    { route: ON_LINK },
+    '198.51.100.1 192.168.1.10 eth0 -',
+  ],
+  [
+    'uses multihop BFD if the route has a gateway although the peer is in a local prefix',
     {},
     { route: { ...ON_LINK, isOnLink: false } },
     '192.168.1.1 0.0.0.0 - -',
   ],
-  ['from the sourceAddress', { ...OFF_LINK, sourceAddress: ip('192.168.1.10') }, {}, '198.51.100.1 192.168.1.10 - -'],
-  ['not from an address that is elsewhere', { sourceAddress: ip('192.168.1.99') }, {}, null],
-  ['by an interface', UNNUMBERED, heard, 'fe80::1 fe80::5 eth0 -'],
-  ['by an interface without a router', UNNUMBERED, {}, null],
-  ['in a VRF, by its own link', { vrf: 'red' }, { links: [ETH0, RED, IN_RED] }, '192.168.1.1 192.168.1.10 eth8 red'],
+  [
+    'uses sourceAddress as the local address',
+    { ...OFF_LINK, sourceAddress: ip('192.168.1.10') },
+    {},
+    '198.51.100.1 192.168.1.10 - -',
+  ],
+  ['returns null if sourceAddress is not a local address', { sourceAddress: ip('192.168.1.99') }, {}, null],
+  ['uses link-local addresses for an unnumbered peer', UNNUMBERED, heard, 'fe80::1 fe80::5 eth0 -'],
+  ['returns null for an unnumbered peer whose router is not discovered', UNNUMBERED, {}, null],
+  [
+    "uses the VRF's link for a peer in a VRF",
+    { vrf: 'red' },
+    { links: [ETH0, RED, IN_RED] },
+    '192.168.1.1 192.168.1.10 eth8 red',
+  ],
 ]
 for (const [name, fields, near, expected] of PLACES) {
-  test(`where a session goes: ${name}`, () => assert.equal(place(need(fields, near)), expected))
+  test(`buildBfdSessionConfig ${name}`, () => assert.equal(place(need(fields, near)), expected))
 }
 
 const LOST: readonly (readonly [string, Partial<Peer>, Partial<Near>, Partial<Peer>, boolean])[] = [
-  ['the link is gone', {}, { links: [] }, {}, true],
-  ['the router on the interface is silent', UNNUMBERED, { ...heard, neighbour: null }, UNNUMBERED, true],
-  ['another address is asked for', {}, { links: [] }, OFF_LINK, false],
-  ['ebgpMultiHop is asked for', {}, {}, { ebgpMultiHop: true }, false],
-  ['another sourceAddress is asked for', {}, {}, { sourceAddress: ip('192.168.1.99') }, false],
-  ['a VRF is asked for', {}, {}, { vrf: 'red' }, false],
+  ['its link disappears', {}, { links: [] }, {}, true],
+  ['the unnumbered router stops advertising', UNNUMBERED, { ...heard, neighbour: null }, UNNUMBERED, true],
+  ['the peer address changes', {}, { links: [] }, OFF_LINK, false],
+  ['ebgpMultiHop is set', {}, {}, { ebgpMultiHop: true }, false],
+  ['sourceAddress changes', {}, {}, { sourceAddress: ip('192.168.1.99') }, false],
+  ['a VRF is set', {}, {}, { vrf: 'red' }, false],
 ]
 for (const [name, before, near, after, stays] of LOST) {
-  test(`a session that is Up, and ${name}: it ${stays ? 'stays as it was' : 'ends'}`, () => {
+  test(`a BFD session that is Up ${stays ? 'keeps its endpoints' : 'ends'} when ${name}`, () => {
     const live = need(before, heard)
     assert.ok(live)
     const now = need(after, { ...near, live }, { transmitMs: 50 })

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Determines which BFD session a BGPPeer needs (RFC 5881, RFC 5883). Pure. */
+/**
+ * Derives the BFD session configuration for a BGPPeer: single-hop (RFC 5881) or multihop (RFC 5883). Performs no I/O.
+ */
 import type { BfdNeed } from '../../../bfd/sessions.ts'
 import { formatIp } from '../../../lib/ip.ts'
 import type { KernelRoute, Link } from '../../../lib/net.ts'
@@ -7,27 +9,28 @@ import type { BfdProfile } from '../../../model/bfd-profile.ts'
 import type { Peer } from '../../../model/peer.ts'
 import { hasAddress, linksFor } from './own-side.ts'
 
-/** FRR's defaults, which guides assume. */
+/** Default BFD interval. The defaults in this file match FRR's, which the guides assume. */
 const INTERVAL_MS = 300
 const ECHO_MS = 50
 const DETECT_MULT = 3
 const MINIMUM_TTL = 254
 
+/** The local interfaces, route and current session from which a BGP peer's BFD session is configured. */
 export type Near = Readonly<{
   links: readonly Link[]
   /** The route to the peer's address; null if there is none. */
   route: KernelRoute | null
-  /** Link-local address of the router on the peer's interface; null if none was heard. */
+  /** Link-local address of the router on the peer's interface; null if none has been discovered. */
   neighbour: string | null
-  /** The present need of this peer, if its session is Up or not yet taken for down; otherwise null. */
+  /** The peer's current BFD configuration if its session is Up or has not yet been declared down; otherwise null. */
   live: BfdNeed | null
 }>
 
 /**
- * What a peer with a BFD profile needs: a session over one hop on the peer's link, or over several hops with
- * ebgpMultiHop or if the route to the peer has a gateway. Null while the peer's place is unknown, or if our own address for it is
- * missing. A session that is Up but has lost its link, our address or the router's advertisements stays unchanged: it
- * finds by itself that nothing comes through, and then ends the BGP session.
+ * Returns the BFD session configuration for a peer with a BFD profile: single-hop on the peer's link, or multihop if
+ * ebgpMultiHop is set or the route to the peer has a gateway. Returns null if the peer's address is not yet known or
+ * the local address is missing. A session that is Up but has lost its link, local address or router advertisements is
+ * left unchanged, so that BFD itself detects the failure and ends the BGP session.
  */
 export function bfdNeed(peer: Peer, profile: BfdProfile, near: Near): BfdNeed | null {
   const found = foundNeed(peer, profile, near)
@@ -37,7 +40,7 @@ export function bfdNeed(peer: Peer, profile: BfdProfile, near: Near): BfdNeed | 
   return isLost ? { ...live, profile: profile.name, timers: timersOf(profile) } : found
 }
 
-/** Whether the configuration of the peer still fits this need. */
+/** Returns whether a running BFD session still matches the peer's configuration. */
 function isOf({ address, interface: link, sourceAddress, vrf }: Peer, live: BfdNeed): boolean {
   if (live.device !== vrf) return false
   if (link !== null) return live.link === link
@@ -57,7 +60,7 @@ function foundNeed(peer: Peer, profile: BfdProfile, { links: all, neighbour, rou
   if (!address || (sourceAddress && !hasAddress(sourceAddress, links))) return null
   const near = route?.isOnLink && !peer.ebgpMultiHop ? route : null
   const own = sourceAddress ? formatIp(sourceAddress) : near?.source
-  // For several hops the kernel knows our address at the start of the route.
+  // For a multihop session, the kernel chooses the source address from the route.
   const local = own ?? (address.family === 'ipv4' ? '0.0.0.0' : '::')
   return { ...shared, address: formatIp(address), local, link: near?.link ?? null }
 }

@@ -31,10 +31,11 @@ const PLACES: readonly (readonly [string, readonly string[]])[] = [
   ['', []],
 ]
 for (const [neighbour, expected] of PLACES) {
-  test(`peers at ${JSON.stringify(neighbour)}`, () => assert.deepEqual(debug().bgp.debugBgp(neighbour, true), expected))
+  test(`BgpDebugLog selects the peers that match the neighbor ${JSON.stringify(neighbour)}`, () =>
+    assert.deepEqual(debug().bgp.debugBgp(neighbour, true), expected))
 }
 
-test('a link-local neighbour is found with its interface and without', () => {
+test('BgpDebugLog matches a link-local neighbor with and without its zone', () => {
   const [tor] = PEERS
   const near = { ...(tor ?? assert.fail()), name: 'uplink', to: { address: 'fe80::1%eth1', port: 179 } }
   const { bgp } = debug({ ...READINGS, peers: () => [near] })
@@ -42,7 +43,7 @@ test('a link-local neighbour is found with its interface and without', () => {
   assert.deepEqual(bgp.debugBgp('fe80::1%eth1', true), ['uplink'])
 })
 
-test('messages of the one peer are logged until it is undone', () => {
+test("BgpDebugLog logs only the selected peer's messages until debugging is turned off", () => {
   const { bgp, lines } = debug()
   bgp.message('tor-a', 'sent', KEEPALIVE)
   bgp.debugBgp('10.0.0.1', true)
@@ -57,7 +58,7 @@ test('messages of the one peer are logged until it is undone', () => {
   ])
 })
 
-/** The log line of one message of tor-a, without the fields that all lines have. */
+/** Logs one message of peer tor-a and returns the `details` of its log line. */
 function said(...[direction, message]: Parameters<BgpDebug['message']> extends [string, ...infer R] ? R : never): Line {
   const { bgp, lines } = debug()
   bgp.debugBgp('tor-a', true)
@@ -77,7 +78,7 @@ function update(prefixes: number): Update {
   return { type: 'update', reach, unreach: [], attributes, endOfRib: null, flaw: null }
 }
 
-test('an UPDATE as bytes, as it goes out', () => {
+test('BgpDebugLog decodes and logs a sent UPDATE', () => {
   const expected = {
     type: 'update',
     announced: ['10.0.0.0/24'],
@@ -88,10 +89,10 @@ test('an UPDATE as bytes, as it goes out', () => {
   }
   const modern = { ...INITIAL_DIALECT, fourOctetAs: true }
   assert.deepEqual(said('sent', encode(update(1), modern)), expected)
-  assert.deepEqual(said('sent', encode(update(1), INITIAL_DIALECT)), expected, 'AS numbers of two octets')
+  assert.deepEqual(said('sent', encode(update(1), INITIAL_DIALECT)), expected, 'with 2-octet AS numbers')
 })
 
-test('an UPDATE of many prefixes names the first ones and says how many more', () => {
+test('BgpDebugLog lists the first 20 prefixes of a large UPDATE and counts the rest', () => {
   const { announced, announcedMore } = said('received', update(100))
   assert.ok(Array.isArray(announced))
   assert.deepEqual([announced.length, announcedMore], [20, 80])
@@ -103,34 +104,34 @@ const OTHERS: readonly (readonly [string, Parameters<BgpDebug['message']>[2], Li
     { ...update(0), reach: [], unreach: [{ family: 'ipv4', prefixes: [parseCidr('10.0.0.0/24') ?? assert.fail()] }] },
     { type: 'update', withdrawn: ['10.0.0.0/24'] },
   ],
-  ['the end of a table', { ...update(0), reach: [], endOfRib: 'ipv6' }, { type: 'update', endOfRib: 'ipv6' }],
+  ['an End-of-RIB marker', { ...update(0), reach: [], endOfRib: 'ipv6' }, { type: 'update', endOfRib: 'ipv6' }],
   [
-    'a flaw',
+    'the attribute error of an UPDATE',
     { ...update(0), reach: [], flaw: { treatment: 'attributeDiscard', why: 'odd' } },
     { type: 'update', flaw: 'odd' },
   ],
   [
-    'a notification',
+    'a NOTIFICATION',
     { type: 'notification', code: 6, subcode: 2, data: new Uint8Array(0), reason: 'bye' },
     { type: 'notification', says: 'Cease: administrative shutdown ("bye")' },
   ],
   [
-    'a refresh',
+    'a ROUTE-REFRESH',
     { type: 'routeRefresh', afi: 1, safi: 1, family: 'ipv4', subtype: 0 },
     { type: 'routeRefresh', family: 'ipv4', afi: 1, safi: 1, subtype: 0 },
   ],
   [
-    'what cannot be read',
+    'a malformed message',
     { malformed: { code: 1, subcode: 2, data: new Uint8Array(0), why: 'too short' } },
     { type: 'malformed', why: 'too short' },
   ],
-  ['bytes that are no message', new Uint8Array(3), { type: 'malformed', why: 'a message of 3 bytes' }],
+  ['undecodable bytes as a malformed message', new Uint8Array(3), { type: 'malformed', why: 'a message of 3 bytes' }],
 ]
 for (const [name, message, expected] of OTHERS) {
-  test(`in the log: ${name}`, () => assert.deepEqual(said('received', message), expected))
+  test(`BgpDebugLog logs ${name}`, () => assert.deepEqual(said('received', message), expected))
 }
 
-test('an OPEN', () => {
+test('BgpDebugLog logs the fields and capabilities of an OPEN', () => {
   const open = {
     type: 'open',
     asn: 64_500,

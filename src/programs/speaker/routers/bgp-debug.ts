@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Logs the messages of single BGP peers, as ordered on the local socket while the speaker runs. The peers are kept by
- * name, so the order outlives sessions; a restart forgets it.
+ * Logs the BGP messages of individual peers, enabled at run time through the admin socket. Peers are tracked by name,
+ * so the setting survives session resets but not a restart of the speaker.
  */
 import { decode } from '../../../bgp/codec/codec.ts'
 import { type Dialect, INITIAL_DIALECT, type Malformed, type Message, type Update } from '../../../bgp/codec/message.ts'
@@ -15,9 +15,12 @@ import { asnOf, asPathText, capabilityText, communityText, routerIdText } from '
 import type { Orders } from '../../listeners/orders.ts'
 import type { ConfiguredPeer, PeerReadings } from './peers-readings.ts'
 
-/** Most prefixes of an UPDATE in one line; there may be a thousand. */
+/** Maximum number of an UPDATE's prefixes that are listed in one log line. An UPDATE can carry a thousand. */
 const MOST_NAMED = 20
-/** Sent messages are decoded as in most sessions or, if that fails, as in sessions with old peers. */
+/**
+ * Codec options for decoding sent messages, as negotiated in most sessions. If decoding fails, the options for legacy
+ * peers are tried.
+ */
 const DIALECT: Dialect = {
   fourOctetAs: true,
   families: new Set(['ipv4', 'ipv6']),
@@ -27,12 +30,13 @@ const DIALECT: Dialect = {
 }
 const OLD: Dialect = { ...DIALECT, fourOctetAs: false, extendedNextHop: INITIAL_DIALECT.extendedNextHop }
 
+/** Implements `debug bgp neighbor`: logs each BGP message exchanged with the selected peers. */
 export class BgpDebug implements Orders {
   readonly #log: Log
   readonly #readings: Pick<PeerReadings, 'peers' | 'configured'>
   readonly #names = new Set<string>()
 
-  /** `log` gets a line for each message, so it must not be the log that the history records. */
+  /** `log` receives a line for each BGP message, so it must not be the log that the history records. */
   constructor(log: Log, readings: Pick<PeerReadings, 'peers' | 'configured'>) {
     this.#log = log
     this.#readings = readings
@@ -49,7 +53,10 @@ export class BgpDebug implements Orders {
     return names.map(({ name }) => name)
   }
 
-  /** Takes each message of each peer. This costs nothing for peers that nobody asked about. */
+  /**
+   * Logs a BGP message if debugging is enabled for its peer. Called for every message, and returns immediately for
+   * other peers.
+   */
   message(bgpPeer: string, direction: 'sent' | 'received', message: Message | Malformed | Uint8Array): void {
     if (this.#names.size === 0 || !this.#names.has(bgpPeer)) return
     const read = message instanceof Uint8Array ? readSent(message) : message
@@ -68,7 +75,7 @@ function readSent(bytes: Uint8Array): Message | Malformed {
   return isOdd ? decode(bytes, OLD) : message
 }
 
-/** The content of a message, as fields of a log line. */
+/** Converts a decoded BGP message to structured log fields. */
 export function messageFields(message: Message | Malformed): Fields {
   if ('malformed' in message) return { type: 'malformed', why: message.malformed.why }
   const { type } = message

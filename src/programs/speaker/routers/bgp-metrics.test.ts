@@ -18,10 +18,10 @@ function scrape(readings: Partial<PeerReadings> = {}): string[] {
 
 const unknown = () => undefined
 
-/** Fails the test if the sample has too few peers. */
+/** The first peer of the fixture. Fails the tests if the fixture has none. */
 const tor: PeerView = PEERS[0] ?? assert.fail()
 
-test('an IPv4 peer, an IPv6 peer in a VRF, and one by an interface', () => {
+test('BGP metrics label an IPv4 peer, an IPv6 peer in a VRF and an unnumbered peer', () => {
   assert.deepEqual(
     scrape().filter((line) => line.includes('bgp_session_up{')),
     [
@@ -32,7 +32,7 @@ test('an IPv4 peer, an IPv6 peer in a VRF, and one by an interface', () => {
   )
 })
 
-test('all numbers of a session', () => {
+test('BGP metrics export every counter and gauge of a session', () => {
   const lines = scrape().filter((line) => line.includes('bgp_') && line.includes('10.0.0.1'))
   assert.deepEqual(
     lines.map((line) => line.replace('metallb_bgp_', '').replace('{peer="10.0.0.1:179"}', '')),
@@ -62,13 +62,13 @@ test('all numbers of a session', () => {
   )
 })
 
-test('nothing counts as announced while a session is down, whatever is still held of it', () => {
+test('BGP metrics report no announced prefixes while a session is down', () => {
   const down: PeerView = { ...tor, session: { ...tor.session, state: 'OpenSent' } }
   const lines = scrape({ peers: () => [down] })
   assert.ok(lines.includes('metallb_bgp_announced_prefixes_total{peer="10.0.0.1:179"} 0'))
 })
 
-test('BFD: the peer is the address alone', () => {
+test('BFD metrics label a peer by its address without a port', () => {
   assert.deepEqual(
     scrape().filter((line) => line.startsWith('metallb_bfd')),
     [
@@ -83,12 +83,12 @@ test('BFD: the peer is the address alone', () => {
   )
 })
 
-test('BFD with a peer by an interface is named by it, and a session that is not up is 0', () => {
+test('BFD metrics label an unnumbered peer by its interface and report a Down session as 0', () => {
   const session = { ...BFD, names: ['uplink'], address: 'fe80::1', link: 'eth1', state: 'Down' as const }
   assert.ok(scrape({ bfd: () => [session] }).includes('metallb_bfd_session_up{peer="eth1"} 0'))
 })
 
-test('two sessions with one place are one series: counters added up, up only where both are', () => {
+test('BGP and BFD metrics merge sessions with equal labels: counters are summed, and session_up requires both', () => {
   const twin: PeerView = { ...tor, name: 'twin', session: { ...tor.session, state: 'Idle' } }
   const lines = scrape({ peers: () => [tor, twin], bfd: () => [BFD, { ...BFD, state: 'Down' }] })
   const names = lines.map((line) => line.split(' ')[0])
@@ -105,7 +105,7 @@ test('two sessions with one place are one series: counters added up, up only whe
 
 const bgpOf = (view: PeerView) => scrape({ peers: () => [view] }).filter((line) => line.includes('bgp_'))
 
-test('a node that never had the sourceAddress has no series of the peer; one that lost it has', () => {
+test('BGP metrics omit a peer whose sourceAddress the node never had, but include it if the address was lost', () => {
   const withheld = { reason: 'sourceAddressMissing', message: '' } as const
   const session = { ...tor.session, state: 'Idle' as const }
   const never: PeerView = { ...tor, withheld, session: { ...session, counters: { ...session.counters, ups: 0 } } }
@@ -115,7 +115,7 @@ test('a node that never had the sourceAddress has no series of the peer; one tha
   assert.ok(bgpOf(waits).includes('metallb_bgp_session_up{peer="10.0.0.1:179"} 0'))
 })
 
-test('series go with their peer', () => {
+test('BGP metrics drop the series of a removed peer', () => {
   let peers = PEERS
   const metrics = new Metrics()
   registerPeerMetrics(metrics, { ...READINGS, peers: () => peers, bfd: () => [] })
@@ -124,7 +124,7 @@ test('series go with their peer', () => {
   assert.doesNotMatch(metrics.render(), /10\.0\.0\.1/)
 })
 
-test('a peer whose BGPPeer is gone is where it was reached, and else goes by its name', () => {
+test('BGP metrics label the session of a deleted BGPPeer by its dialed address, or else by its name', () => {
   assert.deepEqual(
     scrape({ configured: unknown }).filter((line) => line.includes('bgp_session_up{')),
     [

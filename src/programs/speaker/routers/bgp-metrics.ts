@@ -14,10 +14,13 @@ import { type ConfiguredPeer, isEstablished, type PeerReadings, perBgpPeer } fro
 const PEER_LABELS = ['peer', 'vrf'] as const
 type PeerSample = Sample<(typeof PEER_LABELS)[number]>
 
-/** A metric, and how its value is read. */
+/** A metric's name, help text and value accessor. */
 type Read<From> = readonly [name: string, help: string, value: (from: From) => number]
 
-/** Registers the metrics. All are read at scrape time, so that series vanish with their peer. */
+/**
+ * Registers the Prometheus metrics of the BGP and BFD sessions. All are read at scrape time, so that a peer's series
+ * disappear with it.
+ */
 export function registerPeerMetrics(metrics: Metrics, { peers, configured, bfd }: PeerReadings): void {
   const ofBgp = (value: (view: PeerView) => number, merge = sum, from = peers()): Iterable<PeerSample> => {
     const views = Iterator.from(from).filter(isMeantForUs)
@@ -103,8 +106,9 @@ const BFD_COUNTERS: readonly Read<BfdView>[] = [
 ]
 
 /**
- * A peer with a sourceAddress is meant for the one node that has this address, although it selects all nodes. The
- * others must not look as if their session were down. A node that had the session and lost the address must.
+ * Returns whether this node exports metrics for the peer. A peer with a sourceAddress applies only to the node that has
+ * that address, even if it selects all nodes, so the other nodes must not report a down session. A node that had the
+ * session and then lost the address must report it.
  */
 function isMeantForUs({ withheld, session }: PeerView): boolean {
   return withheld?.reason !== 'sourceAddressMissing' || isEstablished({ session }) || session.counters.ups > 0
@@ -115,8 +119,8 @@ function total(counts: MessageCounts): number {
 }
 
 /**
- * `192.0.2.1:179`, `2001:db8::1:179` without brackets as in MetalLB, or `eth0:179` for a peer that is found on an
- * interface, whose address is not always known.
+ * Returns the labels of a BGP session. `peer` is `192.0.2.1:179`, `2001:db8::1:179` (without brackets, as in MetalLB),
+ * or `eth0:179` for an unnumbered peer, whose address is not always known.
  */
 function bgpLabels({ name, to }: PeerView, peer: ConfiguredPeer | undefined): PeerSample[0] {
   const address = peer?.address ? formatIp(peer.address) : to?.address
@@ -125,12 +129,15 @@ function bgpLabels({ name, to }: PeerView, peer: ConfiguredPeer | undefined): Pe
   return { peer: port === undefined ? place : `${place}:${port}`, vrf: peer?.vrf ?? null }
 }
 
-/** The address without a port, or the interface. If several peers share a session, `peer` is the first of them. */
+/**
+ * Returns the labels of a BFD session, with the address (without a port) or the interface as the peer label. If several
+ * BGPPeers share the session, the `peer` argument is the first of them.
+ */
 function bfdLabels({ address }: BfdView, peer: ConfiguredPeer | undefined): PeerSample[0] {
   return { peer: peer?.interface ?? address, vrf: peer?.vrf ?? null }
 }
 
-/** Merges samples with the same labels: Prometheus accepts no series twice. */
+/** Merges samples that have the same labels, because Prometheus rejects duplicate series. */
 function merged(samples: Iterable<PeerSample>, merge: (a: number, b: number) => number): Iterable<PeerSample> {
   const byLabels = new Map<string, PeerSample>()
   for (const [labels, value] of samples) {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the speaker from taking over the BGP session of another daemon on this node. It checks before each connection
- * that the speaker dials or accepts, and at intervals, because the kernel does not report new connections.
+ * Prevents the speaker from displacing the BGP session of another daemon on this node. It checks for conflicts before
+ * each connection that the speaker dials or accepts, and also polls, because the kernel does not report new
+ * connections.
  */
 import type { Dial, PeerSetup, PeerView } from '../../../bgp/peer-setup.ts'
 import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
@@ -13,31 +14,38 @@ import type { PeeringOptions } from './peering-options.ts'
 import { isEstablished } from './peers-readings.ts'
 import { describeConflict, findConflict, type SessionEndpoints } from './session-conflict.ts'
 
-/** During a migration from MetalLB, this is how long a node may lack its routes after its FRR has ended. */
+/**
+ * Poll interval while a conflict exists. During a migration from MetalLB, this bounds how long a node has no routes
+ * after its FRR exits.
+ */
 const CONFLICT_POLL_MS = 500
-/** Each check walks the kernel's table of connections, so it is rare while nothing is found. */
+/** Poll interval without conflicts. It is long because each check walks the kernel's connection table. */
 const IDLE_POLL_MS = 5000
 const CODE = 'bgpSessionConflict'
 
 export type ConflictDetectorOptions = Pick<PeeringOptions, 'links' | 'clock' | 'log' | 'listForeignConnections'> &
   Readonly<{
-    /** The current sessions. */
+    /** Returns the current BGP sessions. */
     peers(): Iterable<PeerView>
-    /** Called from a timer when a conflict has begun or ended. */
+    /** Called from a timer when a conflict begins or ends. */
     onChange(): void
   }>
 
 type Target = Readonly<{ dial: Dial; isPassive: boolean }>
 
+/** Detects BGP sessions of other daemons on this node that would collide with the speaker's sessions. */
 export class ConflictDetector {
   readonly #options: ConflictDetectorOptions
   /** The sessions that would be attempted if there were no conflicts, by name. */
   #targets: ReadonlyMap<string, Target> = new Map()
-  /** The address at which a passive session was last dialled. The router chooses it, not our routing table. */
+  /**
+   * The local address that the router last connected to, by passive session. The router chooses it, not the local
+   * routing table.
+   */
   readonly #dialledAt = new Map<string, string>()
-  /** The message of each session that has a conflict. */
+  /** Conflict messages by session name. */
   #conflicts: ReadonlyMap<string, string> = new Map()
-  /** Established sessions for which only one check has found a conflict so far. */
+  /** Established sessions whose conflict has been seen in only one check so far. */
   #unconfirmed: ReadonlySet<string> = new Set()
   #failure: string | null = null
   #hasChanged = false
@@ -48,17 +56,20 @@ export class ConflictDetector {
     this.#options = options
   }
 
-  /** The message of each session that has a conflict, by the name of the session. */
+  /** The message for each BGP session that conflicts with another daemon's, by session name. */
   get conflicts(): ReadonlyMap<string, string> {
     return this.#conflicts
   }
 
-  /** Why the last check was impossible; null if it worked. Sessions are attempted without a check meanwhile. */
+  /**
+   * The reason why the last conflict check failed; null if it succeeded. Sessions are attempted without a check in the
+   * meantime.
+   */
   get failure(): string | null {
     return this.#failure
   }
 
-  /** Sets the sessions to check, and returns the names of those that must stay down, with the message. */
+  /** Sets the BGP sessions to check. Returns the conflict messages of the sessions that must stay down, by name. */
   configure(setups: readonly PeerSetup[]): ReadonlyMap<string, string> {
     const before = this.#targets
     this.#targets = new Map(
@@ -73,14 +84,17 @@ export class ConflictDetector {
     return new Map([...this.#conflicts].filter(([name]) => !established.has(name) || !this.#isUnchanged(name, before)))
   }
 
-  /** Returns sockets that neither dial nor accept a connection that would collide with another daemon's. */
+  /**
+   * Wraps the sockets so that they neither dial nor accept a connection that would collide with another daemon's
+   * session.
+   */
   guard(sockets: PeerSockets): PeerSockets {
     return {
       dial: async (dial) => {
         const early = this.#checkDial(dial)
         if (early) throw early
         const stream = await sockets.dial(dial)
-        // A dial takes seconds while the router restarts, and the other daemon may have connected first.
+        // Check again: a dial takes seconds while the router restarts, and the other daemon may have connected first.
         const late = this.#checkDial(dial, stream.local && removeScope(stream.local.address))
         if (!late) return stream
         stream.destroy()
@@ -119,7 +133,7 @@ export class ConflictDetector {
     return targets.every(([name, { dial }]) => {
       const ours = this.#findEndpoints(dial, source)
       if (!this.#hasConflict(ours, connections)) return true
-      // The router may dial another address of ours than the one that the session is checked for.
+      // The router may connect to a different local address than the one checked for the session.
       if (!this.#conflicts.has(name) && this.#dialledAt.get(name) !== source)
         this.#warn(name, describeConflict(ours, false))
       if (source) this.#dialledAt.set(name, source)
@@ -127,7 +141,7 @@ export class ConflictDetector {
     })
   }
 
-  /** Updates the conflicts of all sessions. `established`: the source address of each established session. */
+  /** Updates the conflicts of all sessions. `established` maps each established session to its source address. */
   #check(established = this.#listEstablished()): readonly ForeignConnection[] {
     const connections = this.#listConnections()
     const conflicts = new Map<string, string>()
@@ -138,7 +152,7 @@ export class ConflictDetector {
         established.get(name) ?? (isPassive ? this.#dialledAt.get(name) : undefined),
       )
       if (!this.#hasConflict(ours, connections)) continue
-      // A port probe, or an attempt that the router refuses, is over by the next check and deserves no warning.
+      // A port probe or a connection that the router rejects is gone by the next check and should not cause a warning.
       const isConfirmed = !established.has(name) || this.#conflicts.has(name) || this.#unconfirmed.has(name)
       if (isConfirmed) conflicts.set(name, describeConflict(ours, established.has(name)))
       else unconfirmed.add(name)
@@ -153,7 +167,10 @@ export class ConflictDetector {
     return connections
   }
 
-  /** Changes are reported from the timer, because a check may run while the sessions are being configured. */
+  /**
+   * Schedules the next check. Changes are reported from the timer, because a check may run while the sessions are being
+   * configured.
+   */
   #schedule(delayMs: number): void {
     const { clock, onChange } = this.#options
     const dueMs = clock.monotonicMs() + delayMs
@@ -193,7 +210,10 @@ export class ConflictDetector {
     return new Map(views.map(({ name, session: { local } }) => [name, local ? removeScope(local.address) : undefined]))
   }
 
-  /** `source`: our address on an existing connection. Without it, the address that a dial would have. */
+  /**
+   * Returns the endpoints of a session. `source` is the local address of an existing connection and defaults to the
+   * address that a dial would use.
+   */
   #findEndpoints({ to, from, device }: Dial, source = from): SessionEndpoints {
     const [address = '', scope = null] = to.address.split('%')
     const ip = parseIp(address)

@@ -11,7 +11,9 @@ import { CopiedPasswords } from './copied-passwords.ts'
 const secret = (name: string, password = 'x') => core('Secret', name, { type: 'Opaque', data: { password } })
 const tor = (name: string, fields: object = {}) => peer('tor', { passwordSecret: { name }, ...fields })
 
-/** The copy for peers that name these Secrets; the Secrets in `missing` do not exist. */
+/**
+ * Builds the aggregated password Secret for peers that reference these Secrets. The Secrets in `missing` do not exist.
+ */
 function copy(secrets: readonly KubeObject[], missing: readonly string[] = []): KubeObject {
   const names = [...secrets.map(({ metadata }) => metadata.name), ...missing]
   const find = (name: string) => secrets.find(({ metadata }) => metadata.name === name)
@@ -42,14 +44,14 @@ async function listen(...objects: readonly KubeObject[]) {
   return { api, clock, source, take: () => batches.splice(0) }
 }
 
-test('the Secrets of the copy are delivered before the peers that name them, and the copy itself is not', async () => {
+test('BgpPasswordSource delivers the copied Secrets before the BGPPeers that reference them and hides the copy', async () => {
   const { api, take } = await listen(tor('a'), pool('p', ['192.0.2.0/24']), copy([secret('a')], ['b']))
   assert.deepEqual(take(), [['applied IPAddressPool/p', 'applied Secret/a', 'deleted Secret/b', 'applied BGPPeer/tor']])
   api.put(copy([secret('a', 'y')]))
   assert.deepEqual(take(), [['applied Secret/a']])
 })
 
-test('a new peer is told with its password', async () => {
+test('BgpPasswordSource defers a new BGPPeer until its password arrives', async () => {
   const { api, clock, take } = await listen(copy([secret('a')]))
   take()
   api.put(tor('b'))
@@ -62,7 +64,7 @@ test('a new peer is told with its password', async () => {
   assert.deepEqual(take(), [])
 })
 
-test('a peer whose password does not come is told after 2 s, as one that waits for it', async () => {
+test('BgpPasswordSource delivers a BGPPeer with a pending Secret if its password has not arrived after 2 s', async () => {
   const { api, clock, take } = await listen(copy([secret('a')]))
   take()
   api.put(tor('b'))
@@ -72,12 +74,12 @@ test('a peer whose password does not come is told after 2 s, as one that waits f
   assert.deepEqual(take(), [['applied Secret/b']])
 })
 
-test('at the start nobody is held up: no copy, as before an upgrade of the controllers, is said at once', async () => {
+test('BgpPasswordSource does not defer BGPPeers at startup if the password copy is missing', async () => {
   const { take } = await listen(tor('a'), pool('p', ['192.0.2.0/24']))
   assert.deepEqual(take(), [['applied IPAddressPool/p', 'applied Secret/a awaited', 'applied BGPPeer/tor']])
 })
 
-test('a copy that is deleted or emptied takes no password away', async () => {
+test('BgpPasswordSource keeps known passwords when the copy is deleted or emptied', async () => {
   const { api, clock, take } = await listen(tor('a'), copy([secret('a')]))
   take()
   api.delete('Secret', 'metallb-system', PASSWORDS)
@@ -86,7 +88,7 @@ test('a copy that is deleted or emptied takes no password away', async () => {
   assert.deepEqual(take(), [])
 })
 
-test('a peer that is deleted while it waits is gone', async () => {
+test('BgpPasswordSource delivers only the deletion of a BGPPeer that is deleted while deferred', async () => {
   const { api, clock, take } = await listen(copy([]))
   api.put(tor('b'))
   api.delete('BGPPeer', 'metallb-system', 'tor')

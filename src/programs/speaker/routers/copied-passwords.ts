@@ -4,23 +4,27 @@ import type { KubeObject, ObjectEvent, ObjectListener, ObjectSource } from '../.
 import type { Problem } from '../../../lib/problem.ts'
 import { awaitedSecret, passwordSecretOf, readCopy } from '../../../model/password-copy.ts'
 
-/** A BGPPeer and the copy of its password arrive by two watches. A longer delay is worth reporting. */
+/**
+ * Maximum time that a BGPPeer waits for the copy of its password, which arrives through a separate watch. A longer
+ * delay is reported as a missing Secret.
+ */
 const PATIENCE_MS = 2000
 
 type Held = Readonly<{ event: ObjectEvent; timer: Timer }>
 
 /**
- * A source whose only Secret is the copy of passwords (model/password-copy.ts): delivers the Secrets in this copy. A
- * BGPPeer that names another Secret stays as it was for a moment; then the model reports what is missing. A password
- * that was copied once stays known whatever becomes of the copy, so no session ends with it.
+ * An object source that unpacks the aggregated BGP password Secret (see `readCopy`), the only Secret that the speaker
+ * watches, into the original Secrets. A BGPPeer that references a Secret missing from the copy is deferred briefly,
+ * after which the model reports the missing Secret. A copied password stays known even if the copy is deleted, so that
+ * no session ends because of that.
  */
 export class CopiedPasswords implements ObjectSource {
   readonly #source: ObjectSource
   readonly #clock: Clock
   #onEvents: ObjectListener['onEvents'] = () => {}
-  /** Names of the Secrets in the copy. */
+  /** Names of the Secrets in the aggregated copy. */
   #copied: ReadonlySet<string> = new Set()
-  /** BGPPeers that wait, by name. */
+  /** BGPPeers that are waiting for their password, by name. */
   readonly #held = new Map<string, Held>()
   #hasStarted = false
 
@@ -68,7 +72,7 @@ export class CopiedPasswords implements ObjectSource {
     return secrets
   }
 
-  /** Returns false if the event can be passed on. */
+  /** Defers a BGPPeer event whose password has not been copied yet. Returns false if the event can be delivered now. */
   #hold(event: ObjectEvent): boolean {
     const { name } = event.object.metadata
     this.#held.get(name)?.timer.cancel()

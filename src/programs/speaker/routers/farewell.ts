@@ -4,12 +4,16 @@ import type { SessionView } from '../../../bgp/view.ts'
 import type { Peer } from '../../../model/peer.ts'
 import type { Leaving } from './leaving.ts'
 
-/** The limit of RFC 8203. RFC 9003 allows more, but some routers know only the former. */
+/**
+ * Maximum length of a BGP shutdown communication in bytes (RFC 8203). RFC 9003 allows more, but some routers implement
+ * only RFC 8203.
+ */
 const MOST_TEXT_BYTES = 128
 
 /**
- * How a speaker that is asked to stop ends the session with a peer. A peer that keeps our routes during a restart (RFC
- * 4724) gets no message, unless the node leaves. All other peers get one, after the routes were drained.
+ * Chooses how a stopping speaker ends its session with a BGP peer. A peer that retains the routes through graceful
+ * restart (RFC 4724) gets no NOTIFICATION, unless the node is leaving. All other peers get a shutdown communication
+ * after the routes are drained.
  */
 export function farewellFor(
   { gracefulRestart }: Pick<Peer, 'gracefulRestart'>,
@@ -20,17 +24,22 @@ export function farewellFor(
   return leaveFor(leaving?.message ?? 'the speaker stops')
 }
 
-/** Ends a session with a reason, after its routes were drained. */
+/**
+ * Returns the stop reason that drains a session's routes and then ends it with `message` as the shutdown communication.
+ */
 export function leaveFor(why: string): StopReason {
   return { kind: 'drain', text: shortened(`metallb: ${why}`) }
 }
 
-/** False for a peer without graceful restart: it drops our routes with the connection. Before its OPEN it has none. */
+/**
+ * Returns false for a peer whose OPEN lacks the graceful restart capability, because it drops the routes when the
+ * connection closes. A peer that has sent no OPEN yet has no routes to drop.
+ */
 function mayKeepRoutes({ received }: Pick<SessionView, 'received'>): boolean {
   return received === null || received.capabilities.some(({ type }) => type === 'gracefulRestart')
 }
 
-/** Cuts the text between characters. */
+/** Truncates the text to the shutdown communication limit at a UTF-8 character boundary. */
 function shortened(text: string): string {
   const { read } = new TextEncoder().encodeInto(text, new Uint8Array(MOST_TEXT_BYTES))
   return text.slice(0, read)

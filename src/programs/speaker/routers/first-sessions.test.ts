@@ -6,12 +6,12 @@ import { isUnheard } from './first-sessions.ts'
 
 type State = PeerView['session']['state']
 const CASES: [string, readonly State[], boolean][] = [
-  ['there are no peers', [], false],
-  ['no session is up', ['Active', 'OpenConfirm'], true],
-  ['one of two is', ['Idle', 'Established'], false],
+  ['is false without peers', [], false],
+  ['is true if no session is established', ['Active', 'OpenConfirm'], true],
+  ['is false if one of two sessions is established', ['Idle', 'Established'], false],
 ]
 for (const [name, states, expected] of CASES) {
-  test(`no router hears this node: ${name}`, () => {
+  test(`areAllBgpSessionsDown ${name}`, () => {
     const peers = states.map((state) => ({ session: { state } }))
     assert.equal(isUnheard(peers), expected)
   })

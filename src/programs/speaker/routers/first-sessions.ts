@@ -4,14 +4,15 @@ import { list } from '../../../model/wording.ts'
 import { isEstablished } from './peers-readings.ts'
 
 /**
- * Longer than routers need for a new session. A router that does not answer must not stop a rolling update, so this is
- * also what it costs on each node.
+ * Maximum time that readiness waits for the first BGP sessions. It is longer than routers need to establish a session.
+ * An unresponsive router must not block a rolling update, and delays it by this time per node.
  */
 const PATIENCE_MS = 10_000
 
 /**
- * What a speaker waits for after its start, or null: one session with each router, so that a rolling update takes the
- * routes of the next node only when this one has its own again. `sinceMs` is the time since it knows its BGPPeers.
+ * Returns the reason why a starting speaker is not ready, or null. The speaker waits for one session with each BGP
+ * peer, so that a rolling update withdraws the next node's routes only after this node's are restored. `elapsedMs` is
+ * the time since the BGPPeers were loaded.
  */
 export function firstSessionsLack(
   peers: Iterable<Pick<PeerView, 'name' | 'withheld' | 'session'>>,
@@ -22,12 +23,15 @@ export function firstSessionsLack(
   return missing.length === 0 ? null : `waits for the first session with ${list(missing.map(({ name }) => name))}`
 }
 
-/** A conflict counts: during a migration, MetalLB's FRR has the session until the controller removes it from this node. */
+/**
+ * Returns whether readiness waits for the peer. This includes a session conflict: during a migration, MetalLB's FRR
+ * holds the session until the controller removes it from this node.
+ */
 function isExpected({ withheld }: Pick<PeerView, 'withheld'>): boolean {
   return withheld === null || withheld.reason === 'bgpSessionConflict'
 }
 
-/** Whether this node has BGP peers, and a session with none of them, so that it announces no routes. */
+/** Returns whether this node has BGP peers but no established session, and therefore announces no routes. */
 export function isUnheard(peers: readonly Readonly<{ session: Pick<PeerView['session'], 'state'> }>[]): boolean {
   return peers.length > 0 && !peers.some(isEstablished)
 }

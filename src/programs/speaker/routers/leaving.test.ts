@@ -25,27 +25,47 @@ const DELETED = { ...NOTHING, daemonSetDeleted: true }
 
 const REASONS: readonly (readonly [string, Node | undefined, typeof NOTHING, Leaving['code'] | null])[] = [
   ['nothing', node(), NOTHING, null],
-  ['no Node known', undefined, NOTHING, null],
-  ['a node without network', node({ networkUnavailable: true }), NOTHING, null],
-  ['a node to be deleted', node({ leaving: 'deleted' }), NOTHING, 'nodeBeingDeleted'],
-  ['a node that shuts down', node({ leaving: 'shuttingDown', excluded: true }), NOTHING, 'nodeShuttingDown'],
-  ['the label', node({ excluded: true }), NOTHING, 'nodeLabeledExcludeBalancers'],
-  ['the label, which is ignored', node({ excluded: true }), IGNORING, null],
+  ['null for an unknown Node', undefined, NOTHING, null],
+  ['null for a Node whose network is unavailable', node({ networkUnavailable: true }), NOTHING, null],
+  ['nodeBeingDeleted for a Node that is being deleted', node({ leaving: 'deleted' }), NOTHING, 'nodeBeingDeleted'],
   [
-    'another reason beside the ignored label',
+    'nodeShuttingDown for a Node that is shutting down',
+    node({ leaving: 'shuttingDown', excluded: true }),
+    NOTHING,
+    'nodeShuttingDown',
+  ],
+  [
+    'nodeLabeledExcludeBalancers for a Node with the exclude label',
+    node({ excluded: true }),
+    NOTHING,
+    'nodeLabeledExcludeBalancers',
+  ],
+  ['null if the exclude label is ignored', node({ excluded: true }), IGNORING, null],
+  [
+    'nodeBeingDeleted even if the exclude label is ignored',
     node({ excluded: true, leaving: 'deleted' }),
     IGNORING,
     'nodeBeingDeleted',
   ],
-  ['the annotation', node({ drain: 'new kernel' }), NOTHING, 'nodeDrained'],
-  ['the annotation without a value, on a labelled node', node({ drain: '', excluded: true }), NOTHING, 'nodeDrained'],
-  ['a cordon does not count', node({ cordoned: true }), NOTHING, null],
-  ['a cordon, which counts', node({ cordoned: true }), { ...NOTHING, drainOnCordon: true }, 'nodeDrained'],
-  ['the DaemonSet', node(), DELETED, 'daemonSetDeleted'],
-  ['the DaemonSet, of a Node not known', undefined, DELETED, 'daemonSetDeleted'],
+  ['nodeDrained for a Node with the drain annotation', node({ drain: 'new kernel' }), NOTHING, 'nodeDrained'],
+  [
+    'nodeDrained for an empty drain annotation on a Node with the exclude label',
+    node({ drain: '', excluded: true }),
+    NOTHING,
+    'nodeDrained',
+  ],
+  ['null for a cordoned Node by default', node({ cordoned: true }), NOTHING, null],
+  [
+    'nodeDrained for a cordoned Node with --drain-on-cordon',
+    node({ cordoned: true }),
+    { ...NOTHING, drainOnCordon: true },
+    'nodeDrained',
+  ],
+  ['daemonSetDeleted if the DaemonSet is deleted', node(), DELETED, 'daemonSetDeleted'],
+  ['daemonSetDeleted even for an unknown Node', undefined, DELETED, 'daemonSetDeleted'],
 ]
 for (const [name, given, said, code] of REASONS) {
-  test(`why a node leaves: ${name}`, () => {
+  test(`getNodeDrainReason returns ${name}`, () => {
     const leaving = leavingOf(given, said)
     assert.equal(leaving?.code ?? null, code)
     if (code?.startsWith('node')) assert.match(leaving?.message ?? '', /^node n1 is /)
@@ -62,7 +82,7 @@ function start(drainMs: number) {
   return { clock, seen, drain }
 }
 
-test('a node that leaves drains, and has left after the time for it', async () => {
+test('BgpDrainController drains a leaving node and withdraws its routes after the drain time', async () => {
   const { clock, seen, drain } = start(3000)
   drain.update(null)
   await clock.advance(1000)
@@ -76,7 +96,7 @@ test('a node that leaves drains, and has left after the time for it', async () =
   assert.deepEqual(seen, ['1000 draining', '4000 left'])
 })
 
-test('the same said again, and another reason, do not begin anew', async () => {
+test('BgpDrainController does not restart the timer for a repeated or changed reason', async () => {
   const { clock, seen, drain } = start(3000)
   drain.update(GOES)
   await clock.advance(2000)
@@ -89,7 +109,7 @@ test('the same said again, and another reason, do not begin anew', async () => {
   assert.deepEqual(seen, ['0 draining', '3000 left'])
 })
 
-test('a reason that goes takes everything back, whether routes were withdrawn or not', async () => {
+test('BgpDrainController cancels the drain when the reason clears, before or after the withdrawal', async () => {
   const { clock, seen, drain } = start(3000)
   drain.update(GOES)
   await clock.advance(1000)
@@ -104,7 +124,7 @@ test('a reason that goes takes everything back, whether routes were withdrawn or
   assert.equal(clock.waiting, 0)
 })
 
-test('without time to drain it has left at once', () => {
+test('BgpDrainController withdraws immediately if the drain time is 0', () => {
   const { clock, seen, drain } = start(0)
   drain.update(GOES)
   assert.deepEqual([drain.state, drain.remainingMs], [{ phase: 'left', leaving: GOES, announced: true }, 0])
@@ -113,14 +133,14 @@ test('without time to drain it has left at once', () => {
   assert.equal(clock.waiting, 0)
 })
 
-test('a node that has not announced anything has nothing to drain', () => {
+test('BgpDrainController skips draining for a node that has announced nothing', () => {
   const { clock, seen, drain } = start(3000)
   drain.update(GOES, { announced: false })
   assert.deepEqual(seen, ['0 left'])
   assert.equal(clock.waiting, 0)
 })
 
-test('after its end nothing fires', async () => {
+test('BgpDrainController makes no transition after stop', async () => {
   const { clock, seen, drain } = start(3000)
   drain.update(GOES)
   drain.stop()
@@ -128,7 +148,7 @@ test('after its end nothing fires', async () => {
   assert.deepEqual(seen, ['0 draining'])
 })
 
-test('whoever is told may answer at once', async () => {
+test('BgpDrainController allows onChange to call update re-entrantly', async () => {
   const clock = new SimClock()
   const seen: string[] = []
   const drain: Drain = new Drain({

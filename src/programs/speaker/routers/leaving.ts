@@ -1,20 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Moves traffic away from a node that is about to leave: for a while its routes are announced as a last choice (RFC
- * 8326), and only then withdrawn.
+ * BGP graceful shutdown (RFC 8326). Moves traffic away from a node that is about to leave: its routes are first
+ * announced with the lowest preference for the drain time, and only then withdrawn.
  */
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import { isDrained, type Node } from '../../../model/node.ts'
 
+/** The reason why a node drains and withdraws its BGP routes. */
 export type Leaving = Readonly<{
   code: 'nodeBeingDeleted' | 'nodeShuttingDown' | 'nodeDrained' | 'nodeLabeledExcludeBalancers' | 'daemonSetDeleted'
-  /** For people, here and at the peers. */
+  /** Human-readable reason, used in logs and in the shutdown communication sent to peers. */
   message: string
 }>
 
 type Said = Readonly<{ ignoreExcludeLabel: boolean; daemonSetDeleted: boolean; drainOnCordon: boolean }>
 
-/** Why this node must not announce any more; null if it may. An unknown Node is no reason. */
+/**
+ * Returns the reason why this node must stop announcing routes, or null if it may continue. An unknown Node is not a
+ * reason.
+ */
 export function leavingOf(node: Node | undefined, said: Said): Leaving | null {
   const { ignoreExcludeLabel, daemonSetDeleted, drainOnCordon } = said
   if (daemonSetDeleted) return { code: 'daemonSetDeleted', message: 'the DaemonSet of the speakers is being deleted' }
@@ -31,8 +35,8 @@ export function leavingOf(node: Node | undefined, said: Said): Leaving | null {
 }
 
 /**
- * `draining`: routes stay, as a last choice. `left`: they are withdrawn. `announced` is false if there never were any,
- * because this node was excluded from the start.
+ * Phase of a node's BGP graceful shutdown. `draining`: routes are announced with the lowest preference. `left`: they
+ * are withdrawn. `announced` is false if the node never had routes because it was excluded from the start.
  */
 export type DrainState =
   | Readonly<{ phase: 'stays' }>
@@ -41,13 +45,17 @@ export type DrainState =
 
 export type DrainOptions = Readonly<{
   clock: Clock
-  /** How long routes are announced as a last choice; 0: they are withdrawn at once. */
+  /**
+   * How long routes are announced with the lowest preference before they are withdrawn; 0 withdraws them immediately.
+   */
   drainMs: number
-  /** Called for each change of the phase. */
+  /** Called on each phase transition. */
   onChange(state: DrainState): void
 }>
 
-/** The phase in which a node is on its way out. It returns to `stays` when the reason is gone. */
+/**
+ * State machine for the BGP graceful shutdown of a node. It returns to `stays` when the reason for draining goes away.
+ */
 export class Drain {
   readonly #options: DrainOptions
   #state: DrainState = { phase: 'stays' }
@@ -61,7 +69,7 @@ export class Drain {
     return this.#state
   }
 
-  /** Time until routes are withdrawn; 0 if they are, null if the node stays. */
+  /** Milliseconds until the routes are withdrawn; 0 if they already are, null if the node is not draining. */
   get remainingMs(): number | null {
     const state = this.#state
     if (state.phase !== 'draining') return state.phase === 'left' ? 0 : null
@@ -70,8 +78,8 @@ export class Drain {
   }
 
   /**
-   * Takes the result of `leavingOf`. Another reason replaces the former one, and the time runs on. `announced` is false
-   * if this node has announced nothing yet, so that there is nothing to drain.
+   * Applies the result of `getNodeDrainReason`. A new reason replaces the previous one without restarting the timer.
+   * `announced` is false if this node has not announced anything yet and so has nothing to drain.
    */
   update(leaving: Leaving | null, { announced = true }: Readonly<{ announced?: boolean }> = {}): void {
     const state = this.#state
@@ -86,7 +94,7 @@ export class Drain {
     }
   }
 
-  /** The phase no longer changes. */
+  /** Cancels the drain timer, so that the phase no longer advances. */
   stop(): void {
     this.#timer?.cancel()
   }

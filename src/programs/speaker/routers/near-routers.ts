@@ -1,21 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the routers on interfaces that BGPPeers name. Opens nothing before a BGPPeer names one. */
+/**
+ * Discovers unnumbered BGP peers from IPv6 router advertisements on the interfaces that BGPPeers name. No socket is
+ * opened until a BGPPeer names an interface.
+ */
 import { Fault } from '../../../lib/fault.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { Routers } from '../../../lib/routers.ts'
 import type { Peer } from '../../../model/peer.ts'
 
-/** Maximum number of sessions on an interface, because a host on the link could invent any number of routers. */
+/** Maximum number of sessions per interface, because a host on the link could forge any number of routers. */
 const MOST_SESSIONS = 4
 
 type NearSession = Readonly<{ peer: Peer; neighbour: string | null }>
 
+/** Finds the link-local addresses of unnumbered BGP peers and assigns each router a session. */
 export class NearRouters {
   readonly #open: () => Routers
   readonly #log: Log
   readonly #onChange: () => void
   #routers: Routers | null = null
-  /** By interface: the routers, each at the place of its session. */
+  /** Link-local router addresses by interface. A router's position in the list identifies its session. */
   readonly #places = new Map<string, string[]>()
   #failed = ''
 
@@ -25,7 +29,7 @@ export class NearRouters {
     this.#onChange = onChange
   }
 
-  /** Listens on these interfaces from now on, and on no others. */
+  /** Sets the interfaces on which to listen for router advertisements. */
   watch(links: readonly string[]): void {
     for (const link of this.#places.keys()) if (!links.includes(link)) this.#places.delete(link)
     if (links.length === 0 && !this.#routers) return
@@ -34,8 +38,8 @@ export class NearRouters {
   }
 
   /**
-   * The sessions of a BGPPeer, with their names. One by interface has a session with each router there; `neighbour` is the
-   * link-local address of that router. `up`: the addresses of all sessions that are up.
+   * Returns the named sessions of a BGPPeer. An unnumbered peer has one session per router on its interface, with
+   * `neighbour` set to the router's link-local address. `up` holds the addresses of all established sessions.
    */
   sessionsOf(peer: Peer, up: ReadonlySet<string | undefined>): readonly NearSession[] {
     if (peer.interface === null) return [{ peer, neighbour: null }]
@@ -45,8 +49,8 @@ export class NearRouters {
   }
 
   /**
-   * An advertisement proves nothing, so a new router gets a place of its own, or that of a router that is silent and has
-   * no session.
+   * Assigns the routers of a link to session slots. Router advertisements are unauthenticated, so a new router gets a
+   * new slot, or the slot of a router that has stopped advertising and has no session.
    */
   #placesOn(link: string, up: ReadonlySet<string | undefined>): readonly string[] {
     const heard = this.#routers?.neighbours(link) ?? []

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Opens the sessions with routers on this machine's network. */
+/** Creates the BGP session reconciler with the host's real sockets, clock and BFD fast path. */
 import { systemClock } from '../../../lib/clock.ts'
 import { formatIp } from '../../../lib/ip.ts'
 import type { SocketAddress } from '../../../lib/sockets.ts'
@@ -12,12 +12,15 @@ import type { SpeakerFlags } from '../../flags/daemon-flags.ts'
 import { Peering } from './peering.ts'
 import type { PeeringOptions } from './peering-options.ts'
 
-/** The flags for BGP. */
+/** The speaker's command-line settings for BGP sessions. */
 export type PeeringFlags = Pick<PeeringOptions, 'listen' | 'drainMs' | 'ignoreExcludeLabel' | 'drainOnCordon'>
 
 type Surroundings = 'sockets' | 'listForeignConnections' | 'openRouters' | 'openReflex' | 'clock' | 'random'
 
-/** Opens nothing before there is a peer, except the port of --bgp-listen. Rejects with a Fault if that fails. */
+/**
+ * Creates and starts the BGP session reconciler. Opens no socket until there is a peer, except the --bgp-listen port.
+ * Rejects with an OperationalError if that port cannot be opened.
+ */
 export async function openPeering(options: Omit<PeeringOptions, Surroundings>): Promise<Peering> {
   const { links, log } = options
   const peering = new Peering({
@@ -39,7 +42,7 @@ export async function openPeering(options: Omit<PeeringOptions, Surroundings>): 
   return peering
 }
 
-/** The flags of a speaker that concern its sessions. */
+/** Extracts the BGP session settings from the speaker's flags. */
 export function peeringFlags(flags: SpeakerFlags): PeeringFlags {
   const listen = flags['bgp-listen']
   const place: SocketAddress | null = listen && {

@@ -29,26 +29,26 @@ async function outcomeOf(answers: readonly (KubeFault | object)[], podName = 'sp
 const POD_PATH = 'GET /api/v1/namespaces/metallb-system/pods/speaker-x'
 const SET_PATH = 'GET /apis/apps/v1/namespaces/metallb-system/daemonsets/speaker'
 
-test('one Pod and its DaemonSet are asked for', async () => {
+test('isDaemonSetDeleted requests only the Pod and its owning DaemonSet', async () => {
   const { deleted, paths, lines } = await outcomeOf([pod(owner('Other', 'x'), owner('DaemonSet')), set()])
   assert.deepEqual([deleted, paths, lines], [false, [POD_PATH, SET_PATH], []])
 })
 
 const ANSWERS: readonly (readonly [string, readonly (KubeFault | object)[], boolean])[] = [
-  ['it stays', [OURS, set()], false],
-  ['it is being deleted', [OURS, set(GOING)], true],
-  ['it is gone', [OURS, refused('notFound')], true],
-  ['another by its name stands there, and stays', [OURS, set({ uid: 'u2' })], false],
-  ['another by its name is being deleted', [OURS, set({ uid: 'u2', ...GOING })], false],
-  ['the Pod belongs to nobody', [pod()], false],
-  ['the Pod belongs to something else', [pod(owner('ReplicaSet'))], false],
-  ['an answer that is no Pod', [[]], false],
-  ['owners that are no list', [{ metadata: { ownerReferences: 'DaemonSet' } }], false],
-  ['an answer that is no DaemonSet', [OURS, [GOING]], false],
-  ['a time that is no text', [OURS, set({ deletionTimestamp: 7 })], false],
+  ['is false if the DaemonSet exists', [OURS, set()], false],
+  ['is true if the DaemonSet has a deletionTimestamp', [OURS, set(GOING)], true],
+  ['is true if the DaemonSet is not found', [OURS, refused('notFound')], true],
+  ['is false if a new DaemonSet has the same name', [OURS, set({ uid: 'u2' })], false],
+  ['is false if a new DaemonSet of the same name is being deleted', [OURS, set({ uid: 'u2', ...GOING })], false],
+  ['is false if the Pod has no owner', [pod()], false],
+  ['is false if the Pod is owned by a ReplicaSet', [pod(owner('ReplicaSet'))], false],
+  ['is false if the response is not a Pod', [[]], false],
+  ['is false if ownerReferences is not a list', [{ metadata: { ownerReferences: 'DaemonSet' } }], false],
+  ['is false if the response is not a DaemonSet', [OURS, [GOING]], false],
+  ['is false if deletionTimestamp is not a string', [OURS, set({ deletionTimestamp: 7 })], false],
 ]
 for (const [name, answers, expected] of ANSWERS) {
-  test(`whether the DaemonSet is deleted: ${name}`, async () => {
+  test(`isDaemonSetDeleted ${name}`, async () => {
     const { deleted, lines } = await outcomeOf(answers)
     assert.deepEqual([deleted, lines], [expected, []])
   })
@@ -59,15 +59,15 @@ const withContainers = (...names: readonly string[]) => ({
   spec: { template: { spec: { containers: names.map((name) => ({ name })) } } },
 })
 const SUCCESSORS: readonly (readonly [string, readonly (KubeFault | object)[], boolean])[] = [
-  ['the next Pod has it, too', [OURS, withContainers('speaker', 'connections')], false],
-  ['it was switched off', [OURS, withContainers('speaker')], true],
-  ['the DaemonSet is gone', [OURS, refused('notFound')], true],
-  ['our rights are gone', [refused('forbidden')], true],
-  ['our account is gone', [refused('unauthorized')], true],
-  ['the API server is away', [refused('unavailable')], false],
+  ['is false if the Pod template still has the container', [OURS, withContainers('speaker', 'connections')], false],
+  ['is true if the container was removed from the Pod template', [OURS, withContainers('speaker')], true],
+  ['is true if the DaemonSet is not found', [OURS, refused('notFound')], true],
+  ['is true if the request is forbidden', [refused('forbidden')], true],
+  ['is true if the request is unauthorized', [refused('unauthorized')], true],
+  ['is false if the API server is unavailable', [refused('unavailable')], false],
 ]
 for (const [name, answers, expected] of SUCCESSORS) {
-  test(`whether ours is the last Pod with a container: ${name}`, async () => {
+  test(`isLastPodWithContainer ${name}`, async () => {
     const api = new ScriptedApi()
     api.answers.push(...answers)
     const place = { api, namespace: 'metallb-system', clock: new SimClock(), log: createLog('info', () => {}) }
@@ -75,12 +75,12 @@ for (const [name, answers, expected] of SUCCESSORS) {
   })
 }
 
-test('without the name of the Pod nobody is asked', async () => {
+test('isDaemonSetDeleted sends no request if the Pod name is unknown', async () => {
   const { deleted, paths } = await outcomeOf([], '')
   assert.deepEqual([deleted, paths], [false, []])
 })
 
-test('any fault counts as no, and is said', async () => {
+test('isDaemonSetDeleted returns false and logs once on any API error', async () => {
   const codes: readonly KubeFaultCode[] = [
     'forbidden',
     'unavailable',
@@ -96,10 +96,13 @@ test('any fault counts as no, and is said', async () => {
     }
   }
   const { deleted, lines } = await outcomeOf([refused('notFound')])
-  assert.deepEqual([deleted, lines.length], [false, 1], 'the Pod is not there')
+  assert.deepEqual([deleted, lines.length], [false, 1], 'the Pod is not found')
 })
 
-/** Answers the first request with `first`, if there is one. Every other request waits until it is aborted. */
+/**
+ * An API client that responds to the first request with `first`, if given. All other requests hang until they are
+ * aborted.
+ */
 class SilentApi implements KubeApi {
   readonly #first: object | null
   asked = 0
@@ -122,10 +125,10 @@ class SilentApi implements KubeApi {
 }
 
 for (const [name, first] of [
-  ['nobody answers', null],
-  ['the first answer was the last', OURS],
+  ['the Pod request hangs', null],
+  ['the DaemonSet request hangs', OURS],
 ] as const) {
-  test(`half a second is all it takes: ${name}`, async () => {
+  test(`isDaemonSetDeleted times out after 500 ms if ${name}`, async () => {
     const clock = new SimClock()
     const lines: string[] = []
     const options = { namespace: 'metallb-system', podName: 'speaker-x', clock }

@@ -8,33 +8,34 @@ import { listAt, textAt } from '../../../lib/unchecked.ts'
 export type OwnDaemonSetOptions = Readonly<{
   api: KubeApi
   namespace: string
-  /** Name of the own Pod, configured or found; '' if it is not known. */
+  /** Name of the speaker's Pod, configured or discovered; '' if unknown. */
   podName: string
   clock: Clock
   log: Log
 }>
 
-/** Time limit for both requests together. The caller is stopping, and has more to do. */
+/** Combined timeout for the Pod and DaemonSet requests. It is short because the speaker is shutting down. */
 const PATIENCE_MS = 500
 
 /**
- * Whether the DaemonSet of our Pod is deleted or being deleted, so that no other Pod follows ours. If this cannot be
- * found out, the answer is no: restarts happen every day. Never throws.
+ * Returns whether the DaemonSet of the speaker's Pod is deleted or being deleted, so that no Pod will replace it.
+ * Returns false if that cannot be determined, because a restart is far more common. Never throws.
  */
 export async function isDaemonSetDeleted(options: OwnDaemonSetOptions): Promise<boolean> {
   return (await successorOf(options)) === 'none'
 }
 
 /**
- * Whether no Pod with a container of this name follows ours. An uninstallation takes our rights away, often before the
- * Pod is told to stop, so a refusal counts as yes. Any other failure counts as no. Never throws.
+ * Returns whether no replacement Pod will have a container of this name. An uninstall often removes the speaker's RBAC
+ * permissions before its Pod is stopped, so a 401 or 403 response yields true. Any other failure yields false. Never
+ * throws.
  */
 export async function isLastWith(container: string, options: OwnDaemonSetOptions): Promise<boolean> {
   const next = await successorOf(options)
   return typeof next === 'string' ? next !== 'unknown' : !next.includes(container)
 }
 
-/** The names of the containers of the next Pod, or why there are none. */
+/** The container names of the Pod that will replace the speaker's, or the reason why they are not available. */
 type Successor = readonly string[] | 'none' | 'refused' | 'unknown'
 
 async function successorOf(options: OwnDaemonSetOptions): Promise<Successor> {
@@ -61,7 +62,7 @@ async function ask({ api, namespace, podName }: OwnDaemonSetOptions, signal: Abo
   if (name === '') return 'unknown'
   try {
     const found = await api.request({ method: 'GET', path: pathOf(DAEMON_SETS, { namespace, name }), signal })
-    // Another DaemonSet of that name may have replaced it already, with Pods of its own.
+    // A new DaemonSet of the same name may already have replaced it and will create its own Pods.
     const isReplaced = uid !== '' && textAt(found, 'metadata', 'uid') !== uid
     if (!isReplaced && textAt(found, 'metadata', 'deletionTimestamp') !== '') return 'none'
     const containers = ['initContainers', 'containers'].flatMap((kind) =>

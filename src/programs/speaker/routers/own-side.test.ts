@@ -27,19 +27,19 @@ const SIX = link('eth2', 'fe80::3', '2001:db8:2::5/64')
 const LINKS = [LO, WIDE, NARROW, SIX]
 
 const NEAR: [string, string, string | null][] = [
-  ['by the only prefix that holds it', '10.9.9.9', 'eth0 10.0.0.5'],
-  ['by the longest one', '10.1.0.1', 'eth1 10.1.0.5'],
+  ['by the only prefix that contains it', '10.9.9.9', 'eth0 10.0.0.5'],
+  ['by the longest matching prefix', '10.1.0.1', 'eth1 10.1.0.5'],
   ['IPv6', '2001:db8:2::1', 'eth2 2001:db8:2::5'],
-  ['behind a router', '192.0.2.1', null],
+  ['behind a router as not on a link', '192.0.2.1', null],
 ]
 for (const [name, address, expected] of NEAR) {
-  test(`on a link: ${name}`, () => {
+  test(`onLink resolves an address: ${name}`, () => {
     const found = onLink(ip(address), LINKS)
     assert.equal(found && `${found.link.name} ${formatIp(found.own)}`, expected)
   })
 }
 
-test('a VRF has its own links, also where both networks use the same addresses', () => {
+test("listPeerLinks and selectRouterId use only a VRF's links, even if its addresses overlap with the default VRF", () => {
   const red = { ...link('red', null), index: 7 }
   const inRed = { ...link('eth8', 'fe80::8', '10.1.0.77/24'), index: 8, hasMaster: true, master: 7 }
   const all = [inRed, red, NARROW]
@@ -49,7 +49,7 @@ test('a VRF has its own links, also where both networks use the same addresses',
   assert.deepEqual([id('red'), id(null)], [0x0a_01_00_4d, 0x0a_01_00_05])
 })
 
-test('an address that is here, a link-local one too, and one that is not', () => {
+test('hasAddress finds assigned and link-local addresses and rejects others', () => {
   assert.deepEqual(
     ['10.1.0.5', 'fe80::3', '10.1.0.6'].map((text) => hasAddress(ip(text), LINKS)),
     [true, true, false],
@@ -59,17 +59,32 @@ test('an address that is here, a link-local one too, and one that is not', () =>
 const at = (text: string, fields: Partial<Peer> = {}) => peer('tor', ['n1'], { address: ip(text), ...fields })
 const onInterface = peer('tor', ['n1'], { address: null, interface: 'eth0' })
 
-/** IPv4, IPv6, link-local. */
+/** Next hop cases. The expected value lists the IPv4, IPv6 and link-local next hops. */
 const NEXT_HOPS: [string, Peer, string, string][] = [
-  ['IPv4, and IPv6 of the same link', at('10.9.9.9'), '10.0.0.5', '10.0.0.5 2001:db8::5 -'],
-  ['IPv4 on a link without IPv6', at('10.1.0.1'), '10.1.0.5', '10.1.0.5 - -'],
-  ['IPv6 on the link: with the link-local address', at('2001:db8::1'), '2001:db8::5', '10.0.0.5 2001:db8::5 fe80::1'],
-  ['IPv6 behind a router: without', at('2001:db8:9::1'), '2001:db8::5', '10.0.0.5 2001:db8::5 -'],
-  ['by an interface', onInterface, 'fe80::1%eth0', '10.0.0.5 2001:db8::5 fe80::1'],
-  ['from an address that is on no link any more', at('10.9.9.9'), '10.0.0.99', '10.0.0.99 - -'],
+  ["adds the link's IPv6 address for an IPv4 session", at('10.9.9.9'), '10.0.0.5', '10.0.0.5 2001:db8::5 -'],
+  ['returns only IPv4 on a link without IPv6', at('10.1.0.1'), '10.1.0.5', '10.1.0.5 - -'],
+  [
+    'includes the link-local address for an on-link IPv6 peer',
+    at('2001:db8::1'),
+    '2001:db8::5',
+    '10.0.0.5 2001:db8::5 fe80::1',
+  ],
+  [
+    'omits the link-local address for an IPv6 peer behind a router',
+    at('2001:db8:9::1'),
+    '2001:db8::5',
+    '10.0.0.5 2001:db8::5 -',
+  ],
+  [
+    "uses the interface's addresses for an unnumbered peer",
+    onInterface,
+    'fe80::1%eth0',
+    '10.0.0.5 2001:db8::5 fe80::1',
+  ],
+  ['keeps a local address that is no longer on any link', at('10.9.9.9'), '10.0.0.99', '10.0.0.99 - -'],
 ]
 for (const [name, given, local, expected] of NEXT_HOPS) {
-  test(`next hops: ${name}`, () => {
+  test(`selectNextHops ${name}`, () => {
     const route = given.address && new SimLinks(LINKS).lookUpRoute({ to: given.address, from: null, device: null })
     const { ipv4, ipv6, linkLocal } = ownAddresses(given, local, { links: LINKS, route })
     assert.equal([ipv4, ipv6, linkLocal].map((one) => (one ? formatIp(one) : '-')).join(' '), expected)
@@ -78,23 +93,23 @@ for (const [name, given, local, expected] of NEXT_HOPS) {
 
 const KNOWN = node('n1', { addresses: [ip('2001:db8::5'), ip('198.51.100.7')] })
 const ROUTER_IDS: [string, Peer, readonly Link[], string][] = [
-  ['as it is written', at('10.1.0.1', { routerId: ip('192.0.2.9') }), LINKS, '192.0.2.9'],
-  ['the source address', at('10.1.0.1', { sourceAddress: ip('10.0.0.5') }), LINKS, '10.0.0.5'],
-  ['the address on the peer’s link', at('10.1.0.1'), LINKS, '10.1.0.5'],
-  ['IPv4 of the link of an IPv6 peer', at('2001:db8::1'), LINKS, '10.0.0.5'],
-  ['IPv4 of the interface', onInterface, LINKS, '10.0.0.5'],
-  ['a link without IPv4: that of the Node', at('2001:db8:2::1'), LINKS, '198.51.100.7'],
-  ['behind a router: that of the Node', at('192.0.2.1'), LINKS, '198.51.100.7'],
+  ['the configured routerID', at('10.1.0.1', { routerId: ip('192.0.2.9') }), LINKS, '192.0.2.9'],
+  ['the sourceAddress', at('10.1.0.1', { sourceAddress: ip('10.0.0.5') }), LINKS, '10.0.0.5'],
+  ["the local address on the peer's link", at('10.1.0.1'), LINKS, '10.1.0.5'],
+  ["the link's IPv4 address for an IPv6 peer", at('2001:db8::1'), LINKS, '10.0.0.5'],
+  ["the interface's IPv4 address for an unnumbered peer", onInterface, LINKS, '10.0.0.5'],
+  ["the Node's IPv4 address if the link has none", at('2001:db8:2::1'), LINKS, '198.51.100.7'],
+  ["the Node's IPv4 address for a peer behind a router", at('192.0.2.1'), LINKS, '198.51.100.7'],
 ]
 for (const [name, given, links, expected] of ROUTER_IDS) {
-  test(`router ID: ${name}`, () => {
+  test(`selectRouterId uses ${name}`, () => {
     const id = routerIdOf(given, { name: 'n1', known: KNOWN }, links)
     assert.equal(formatIp({ family: 'ipv4', bits: BigInt(id) }), expected)
   })
 }
 
-test('router ID: without any IPv4 address a checksum of the name, as MetalLB has it', () => {
-  // CRC-32 of "123456789" is cbf43926; its bytes stand in little-endian order.
+test('selectRouterId falls back to a checksum of the node name without any IPv4 address, as MetalLB does', () => {
+  // The CRC-32 of "123456789" is cbf43926, and its bytes are stored in little-endian order.
   const id = routerIdOf(at('192.0.2.1'), { name: '123456789', known: undefined }, [])
   assert.equal(id.toString(16), '2639f4cb')
 })

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Determines which of this node's addresses a peer sees: source, next hops, router ID. Pure. */
+/** Selects the local addresses of a BGP session: source address, next hops and router ID. Performs no I/O. */
 import { crc32 } from 'node:zlib'
 import type { OwnAddresses } from '../../../bgp/attributes.ts'
 import { type Family, formatIp, type Ip, parseIp } from '../../../lib/ip.ts'
@@ -9,8 +9,8 @@ import type { Node } from '../../../model/node.ts'
 import type { Peer } from '../../../model/peer.ts'
 
 /**
- * The links that lead to the peer. With a VRF these are its own device and its members. Otherwise these are all links,
- * first those without a master, since two networks that are separate may use the same addresses.
+ * Returns the links that can lead to a BGP peer. For a peer in a VRF, these are the VRF device and its members.
+ * Otherwise they are all links, those without a master first, because separate networks may use the same addresses.
  */
 export function linksFor({ vrf }: Pick<Peer, 'vrf'>, links: readonly Link[]): readonly Link[] {
   if (vrf === null)
@@ -19,13 +19,13 @@ export function linksFor({ vrf }: Pick<Peer, 'vrf'>, links: readonly Link[]): re
   return device ? links.filter((link) => link === device || link.master === device.index) : []
 }
 
-/** Whether a link of this machine has the address. */
+/** Returns whether the address is assigned to one of the links. */
 export function hasAddress(ip: Ip, links: readonly Link[]): boolean {
   const text = formatIp(ip)
   return links.some(({ addresses, linkLocal }) => linkLocal === text || addresses.some((one) => one.address === text))
 }
 
-/** The addresses that a link had `before`, and none has `now`. */
+/** Returns the addresses that were assigned to a link in `before` and to none in `now`. */
 export function lostAddresses(before: readonly Link[], now: readonly Link[]): ReadonlySet<string> {
   return addressesOf(before).difference(addressesOf(now))
 }
@@ -37,8 +37,9 @@ function addressesOf(links: readonly Link[]): Set<string> {
 }
 
 /**
- * The next hops of a session from `local` (which may have a scope): that address, the first one of the other family on
- * the same link, and the link-local one if the peer is on the link as well (RFC 2545 §3). `route` leads to the peer.
+ * Returns the BGP next hops for a session whose local address is `local` (optionally with a zone): that address, the
+ * first address of the other family on the same link, and the link-local address if the peer is on that link (RFC 2545
+ * §3). `route` is the kernel's route to the peer.
  */
 export function ownAddresses(
   peer: Peer,
@@ -60,16 +61,16 @@ export function ownAddresses(
   return { ipv4: of('ipv4'), ipv6: of('ipv6'), linkLocal: isOnLink ? linkLocalFor(own, named) : null }
 }
 
-/** Null for an IPv4 session, which does not need one. */
+/** Returns the link-local next hop, or null for an IPv4 session, which does not need one. */
 function linkLocalFor(own: Ip | undefined, link: Link | undefined): Ip | null {
   if (own?.family !== 'ipv6' || !link) return null
   return link.linkLocal !== null ? (parseIp(link.linkLocal) ?? null) : null
 }
 
 /**
- * The router ID of this node for the peer (RFC 4271 §4.2, RFC 6286), found as in MetalLB: the configured one; else the
- * session's own IPv4 address; else one of the session's link; else one of the Node; else a checksum of the Node's name.
- * Never 0.
+ * Returns the BGP router ID for a peer (RFC 4271 §4.2, RFC 6286), in MetalLB's order of preference: the configured ID,
+ * the session's local IPv4 address, an IPv4 address of the session's link, an IPv4 address of the Node, and finally a
+ * CRC-32 of the node name. Never returns 0.
  */
 export function routerIdOf(
   peer: Peer,

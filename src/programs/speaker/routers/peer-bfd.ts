@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** BFD with routers. The thread for it starts when the first peer asks for BFD, and stays. */
+/**
+ * Manages the BFD sessions with BGP peers. The BFD fast path thread starts with the first peer that has a BFD profile
+ * and keeps running.
+ */
 import { type BfdNeed, BfdSessions, type BfdSessionsOptions, type BfdView } from '../../../bfd/sessions.ts'
 import type { BfdReflex } from '../../../lib/bfd-reflex.ts'
 import { Fault } from '../../../lib/fault.ts'
@@ -8,15 +11,19 @@ import type { Log } from '../../../lib/log.ts'
 type Hears = Pick<BfdSessionsOptions, 'onUp' | 'onDown' | 'onDoubt'>
 type Opening = Omit<BfdSessionsOptions, 'reflex' | keyof Hears> & Readonly<{ openReflex(): BfdReflex }>
 
-/** The index of a link or VRF device; null if there is none of that name. */
+/** Returns the interface index of a link or VRF device, or null if there is none of that name. */
 export type IndexOf = (device: string) => number | null
 
+/** Runs the BFD sessions of the BGP peers that have a BFD profile. */
 export class PeerBfd {
   readonly #options: Opening
   readonly #hears: Hears
   #sessions: BfdSessions | null = null
   #needs: readonly BfdNeed[] = []
-  /** Index of each device when its sessions were opened: a socket stays bound to the device with that index. */
+  /**
+   * Interface index of each device when its sessions were opened. A socket stays bound to that index even if the device
+   * is recreated.
+   */
   readonly #indexes = new Map<string, number>()
   #failed = ''
   #isQuiet = false
@@ -26,7 +33,7 @@ export class PeerBfd {
     this.#hears = hears
   }
 
-  /** Sets the BFD sessions; all others end. */
+  /** Sets the desired BFD sessions and closes all others. */
   configure(needs: readonly BfdNeed[], indexOf: IndexOf): void {
     this.#needs = needs
     if (needs.length > 0) this.#sessions ??= this.#opened()
@@ -35,12 +42,14 @@ export class PeerBfd {
     this.#sessions?.configure(needs)
   }
 
-  /** Null if the peer has no session. */
+  /** Returns whether the peer's BFD session is Up, or null if it has none. */
   isUp(name: string): boolean | null {
     return this.#sessions?.isUp(name) ?? null
   }
 
-  /** The need of the peer while its session is Up, or not yet taken for down. */
+  /**
+   * Returns the peer's BFD configuration while its session is Up or has not yet been declared down, and null otherwise.
+   */
   live(name: string): BfdNeed | null {
     return this.#isLive(name) ? (this.#needs.find((need) => need.name === name) ?? null) : null
   }
@@ -53,12 +62,12 @@ export class PeerBfd {
     return this.#sessions?.views() ?? []
   }
 
-  /** Ignored packets, by reason. */
+  /** Returns the number of dropped BFD packets by reason. */
   drops(): Readonly<Record<string, number>> {
     return this.#sessions?.drops() ?? {}
   }
 
-  /** From now on, does not warn about peers that go: this speaker ends the sessions itself. */
+  /** Suppresses warnings about BFD sessions going down, because the speaker is closing them itself. */
   stopReporting(): void {
     this.#isQuiet = true
   }
@@ -69,8 +78,8 @@ export class PeerBfd {
   }
 
   /**
-   * Devices that were created again under the same name, and have no live session on the old one. Updates the known
-   * indexes.
+   * Returns the devices that were recreated under the same name and have no live session on the old device. Updates the
+   * stored indexes.
    */
   #renewed(indexOf: IndexOf): ReadonlySet<string> {
     const devices = new Set(this.#needs.map(deviceOf))
@@ -104,7 +113,7 @@ export class PeerBfd {
   }
 }
 
-/** The device that its sockets are bound to; '' for none. */
+/** Returns the device to which a BFD session's sockets are bound, or '' if they are unbound. */
 function deviceOf({ link, device }: BfdNeed): string {
   return link ?? device ?? ''
 }

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Where BGPPeers lead, and how that changes from one configuration to the next. Pure. */
+/**
+ * Identifies BGPPeers by their endpoints, to detect renamed and readdressed peers between two configurations. Performs
+ * no I/O.
+ */
 import { formatIp } from '../../../lib/ip.ts'
 import type { Peer } from '../../../model/peer.ts'
 import { describePlace } from '../../../model/peer-conflicts.ts'
 
 /**
- * The BGPPeers of a node that have gone, each with the new one that leads to the same router. That happens when a new
- * BGPPeer replaces an old one, and also when the new one is deleted again while the old one is still there.
+ * Pairs each removed BGPPeer of a node with an added one that leads to the same router. This happens when a new BGPPeer
+ * replaces an old one, and also when the new one is deleted while the old one still exists.
  */
 export function renamedPeers(
   before: readonly Peer[],
@@ -24,7 +27,7 @@ function onlyIn(peers: readonly Peer[], others: readonly Peer[]): readonly Peer[
   return peers.filter(({ name }) => !names.has(name))
 }
 
-/** Whether the peer is reached at, or from, another place. */
+/** Returns whether a BGPPeer's address, interface or source address has changed. */
 export function isMoved(before: Peer, after: Peer): boolean {
   return before.name === after.name && placeOf(before) !== placeOf(after)
 }
@@ -33,7 +36,7 @@ function placeOf({ address, interface: link, sourceAddress }: Peer): string {
   return [address && formatIp(address), sourceAddress && formatIp(sourceAddress), link].join(' ')
 }
 
-/** The peer as MetalLB's metrics name it. */
+/** Formats a peer as `address:port` or `interface:port`, like the peer label of MetalLB's metrics. */
 export function addressOf({ address, interface: link, port }: Peer): string {
   return `${address ? formatIp(address) : link}:${port}`
 }

@@ -1,13 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Looks up the kernel's route to each BGP peer, which decides between single-hop and multihop BFD, and the next hops. */
+/**
+ * Looks up the kernel's route to each BGP peer. The route determines the next hops and whether BFD is single-hop or
+ * multihop.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { KernelRoute, Links } from '../../../lib/net.ts'
 import type { Peer } from '../../../model/peer.ts'
 
-/** `Links` does not report the changes of policy rules, or of routes through a gateway. */
+/**
+ * Interval for polling the routes, because `Links` does not report changes of policy rules or of routes through a
+ * gateway.
+ */
 const POLL_MS = 5000
 
+/** Looks up and polls the kernel's routes to the BGP peers. */
 export class PeerRoutes {
   readonly #links: Links
   readonly #clock: Clock
@@ -20,12 +27,15 @@ export class PeerRoutes {
     this.#onChange = onChange
   }
 
-  /** Null if there is no route, or if the peer is named by its interface. */
+  /** Returns the kernel's route to the peer, or null if there is none or the peer is unnumbered. */
   lookUp({ address, sourceAddress, vrf }: Peer): KernelRoute | null {
     return address && this.#links.lookUpRoute({ to: address, from: sourceAddress, device: vrf })
   }
 
-  /** Calls back once when the route to one of these peers changes. Replaces the previous watch. */
+  /**
+   * Polls the routes to these peers and calls `onChange` once when one of them changes. Replaces the previous set of
+   * peers.
+   */
   watch(peers: readonly Peer[]): void {
     this.close()
     const lookUpAll = () => peers.map((peer) => this.lookUp(peer))

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Translates a BGPPeer to its session on this node: what the OPEN says, and how to reach the peer. Pure. */
+/**
+ * Translates a BGPPeer into this node's session configuration: the OPEN parameters and the transport to the peer.
+ * Performs no I/O.
+ */
 import type { AddressFamily } from '../../../bgp/codec/message.ts'
 import type { Config } from '../../../bgp/negotiate.ts'
 import type { PeerReach, PeerSetup, Withheld } from '../../../bgp/peer-setup.ts'
@@ -10,33 +13,37 @@ import type { Peer } from '../../../model/peer.ts'
 import type { Leaving } from './leaving.ts'
 import { hasAddress, linksFor } from './own-side.ts'
 
+/** The node state, in addition to the BGPPeer, from which a BGP session is configured. */
 export type SetupContext = Readonly<{
   node: string
   routerId: number
   links: readonly Link[]
-  /** Link-local address of the router on the peer's interface; null if none was heard. */
+  /** Link-local address of the router on the peer's interface; null if none has been discovered. */
   neighbour: string | null
   /** Whether BFD with this peer is up; null if it has no BFD profile. */
   bfdUp: boolean | null
-  /** The profile requires BFD to be up before BGP is tried. */
+  /** Whether the BFD profile requires BFD to be up before BGP connects. */
   strictStart: boolean
-  /** Routers can connect to us. */
+  /** Whether the speaker accepts incoming BGP connections (--bgp-listen). */
   listens: boolean
-  /** Why this node has no sessions; null if it may have them. */
+  /** The reason why this node must have no sessions; null if it may have them. */
   leaving: Leaving | null
 }>
 
-/** MetalLB's native default. */
+/** Default BGP hold time, as in MetalLB's native mode. */
 const HOLD_MS = 90_000
-/** RFC 5082 §3: a packet that is sent with TTL 255 and comes over n hops has at least 256 - n left. */
+/**
+ * Base for the minimum TTL of GTSM (RFC 5082 §3): a packet sent with TTL 255 arrives over n hops with a TTL of at least
+ * 256 - n.
+ */
 const MOST_TTL = 256
 
-/** The session with a peer of this node. */
+/** Builds the configuration of this node's BGP session with a peer. */
 export function peerSetup(peer: Peer, around: SetupContext): PeerSetup {
   return { name: peer.name, config: configOf(peer, around), reach: reachOf(peer, around) }
 }
 
-/** Keeps the session down if `conflicts` has a message for its name. */
+/** Blocks dialing the peer if `conflicts` has a message for its session name. */
 export function withhold(setup: PeerSetup, conflicts: ReadonlyMap<string, string>): PeerSetup {
   const message = conflicts.get(setup.name)
   return message === undefined ? setup : { ...setup, reach: without('bgpSessionConflict', message) }
@@ -85,7 +92,10 @@ function reachOf(peer: Peer, around: SetupContext): PeerReach {
   return { dial, withheld: null }
 }
 
-/** The address of the peer, or of the router on its interface, with its scope. */
+/**
+ * Returns the peer's address, or the zoned link-local address of the router for an unnumbered peer, or the reason why
+ * it cannot be dialed.
+ */
 function placeOf({ address, interface: link }: Peer, { links, neighbour }: SetupContext): string | Withheld {
   if (address) return formatIp(address)
   const name = link ?? ''

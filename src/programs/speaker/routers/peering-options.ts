@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What `Peering` needs of its node, and its flags. */
+/** Dependencies and command-line settings of the BGP session reconciler. */
 import type { BfdReflex } from '../../../lib/bfd-reflex.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import type { Ip } from '../../../lib/ip.ts'
@@ -14,25 +14,28 @@ export type PeeringOptions = Readonly<{
   node: string
   links: Links
   sockets: PeerSockets
-  /** The established TCP connections of other processes with these addresses. Throws a Fault if it cannot tell. */
+  /**
+   * Lists other processes' established TCP connections to these addresses. Throws an OperationalError if they cannot be
+   * listed.
+   */
   listForeignConnections(remotes: readonly Ip[]): readonly ForeignConnection[]
-  /** Called for the first peer that is named by its interface. */
+  /** Opens the router advertisement listener. Called for the first unnumbered peer. */
   openRouters(): Routers
-  /** Called for the first peer with a BFD profile. */
+  /** Opens the BFD fast path. Called for the first peer with a BFD profile. */
   openReflex(): BfdReflex
   clock: Clock
-  /** In [0, 1), and hard to guess. */
+  /** Returns a cryptographically secure random number in [0, 1). */
   random: () => number
   log: Log
-  /** --bgp-listen; null: routers cannot connect to us. */
+  /** Address for incoming BGP connections (--bgp-listen); null if the speaker does not accept them. */
   listen: SocketAddress | null
-  /** --bgp-drain-time. */
+  /** How long routes are drained before they are withdrawn (--bgp-drain-time). */
   drainMs: number
   ignoreExcludeLabel: boolean | null
-  /** --drain-on-cordon. */
+  /** Whether a cordoned node drains its routes (--drain-on-cordon). */
   drainOnCordon: boolean
-  /** Whether no other speaker will start on this node. Called when this one stops. */
+  /** Resolves to true if no other speaker will start on this node. Called at shutdown. */
   isRemoved?: (() => Promise<boolean>) | undefined
-  /** Whether this router has a session with a speaker whose OPEN had no capabilities. Never rejects. */
+  /** Resolves to true if this router has a session with a speaker whose OPEN had no capabilities. Never rejects. */
   tookBareOpen?: ((peer: Peer) => Promise<boolean>) | undefined
 }>

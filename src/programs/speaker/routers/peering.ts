@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Connects BGP, BFD and the configuration. The sessions follow from the BGPPeers that select this node, its links, the
- * routers heard on them, and the state of BFD. Any change of these determines them again; unchanged sessions are not
- * disturbed. BFD and BGP do not know each other: `#bfdDown` connects them.
+ * Reconciles the BGP and BFD sessions with the configuration. The desired sessions follow from the BGPPeers that select
+ * this node, its links, the routers discovered on them, and the BFD state. Any change recomputes them without
+ * disturbing unchanged sessions. The BFD and BGP implementations are independent and are coupled only by `#onBfdDown`.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { StopReason } from '../../../bgp/fsm.ts'
@@ -37,9 +37,10 @@ import { RouterIdCache } from './router-ids.ts'
 import { type Routing, type SessionNews, WITHHELD_EVENTS } from './routing.ts'
 import { SessionLog } from './session-log.ts'
 
-/** Time limit for routers to take what is on its way to them, when this speaker stops. */
+/** Maximum time to wait at shutdown for routers to accept the pending UPDATEs. */
 const TELLING_MS = 2000
 
+/** Keeps this node's BGP and BFD sessions in sync with its BGPPeers, and announces routes over them. */
 export class Peering implements Routing {
   readonly #options: PeeringOptions
   readonly #bgp: BgpSpeaker
@@ -53,16 +54,19 @@ export class Peering implements Routing {
   readonly #routerIds = new RouterIdCache()
   #model: Model | null = null
   #peers: readonly Peer[] = []
-  /** The former peers, whose last events may come now. */
+  /** The peers of the previous configuration, whose final events may still arrive. */
   #peersBefore: readonly Peer[] = []
-  /** This speaker stops, and its sessions no longer follow changes. */
+  /** Whether the speaker is shutting down, so that its sessions are no longer reconciled. */
   #isFrozen = false
-  /** This node has left. It has no sessions until it stays, or is the only one left that can announce something. */
+  /**
+   * Set once this node has withdrawn its routes. It then has no sessions until the drain is cancelled or it is the only
+   * node that can announce a Service.
+   */
   #left: Leaving | null = null
   #stopping: Promise<void> | null = null
   #deaf: ReadonlyMap<string, string> = new Map()
   #configuredAtMs: number | null = null
-  /** How each session ends, once that is decided. */
+  /** How each session ends at shutdown, by session name. */
   readonly #farewells = new Map<string, StopReason>()
   #tellChange: () => void = () => {}
   #tellSession: (news: SessionNews) => void = () => {}
@@ -72,7 +76,8 @@ export class Peering implements Routing {
     const { links, sockets, clock, random, log, drainMs } = options
     this.#options = options
     this.#said = new SessionLog(log)
-    // An operator asked for these messages, so they are logged at any level. They are not part of the history.
+    // An operator enables these messages explicitly, so they are logged at any log level. They are not recorded in the
+    // history.
     this.#debug = new BgpDebug(createLog('info'), this.readings)
     const onChange = () => {
       this.#apply()
@@ -116,7 +121,7 @@ export class Peering implements Routing {
     })
   }
 
-  /** Opens the port of --bgp-listen, if it is set. Rejects with a Fault. */
+  /** Opens the --bgp-listen port, if set. Rejects with an OperationalError on failure. */
   async start(): Promise<void> {
     if (this.#options.listen) await this.#bgp.listen(this.#options.listen)
   }
@@ -125,12 +130,12 @@ export class Peering implements Routing {
     this.#tellChange = listener
   }
 
-  /** The listener hears of sessions that came up or went down, and of those that are impossible. */
+  /** Sets the listener for BGP sessions that come up, go down or cannot be attempted. */
   onSession(listener: (news: SessionNews) => void): void {
     this.#tellSession = listener
   }
 
-  /** The listener hears when the state of a session in `readings` may have changed. */
+  /** Registers a listener that is called when the state of a session in `stats` may have changed. */
   onReadings(listener: () => void): void {
     this.#readers.push(listener)
   }
@@ -147,7 +152,7 @@ export class Peering implements Routing {
     return this.#deaf
   }
 
-  /** The sessions that a speaker waits for after its start, before it is ready; null: none. */
+  /** A message naming the BGP sessions that a starting speaker waits for before it is ready; null if there are none. */
   get lack(): string | null {
     if (this.#configuredAtMs === null) return null
     return firstSessionsLack(perBgpPeer(this.#bgp.peers()), this.#options.clock.monotonicMs() - this.#configuredAtMs)
@@ -168,7 +173,10 @@ export class Peering implements Routing {
     this.#apply(new Set(this.#peers.filter((peer) => before.some((one) => isMoved(one, peer))).map(({ name }) => name)))
   }
 
-  /** The sessions go on under the new name. If more than the name is new, `#apply` ends them as for any change. */
+  /**
+   * Keeps a peer's sessions running under its new name. If more than the name changed, `#reconcile` resets them as for
+   * any other change.
+   */
   #rename(from: string, to: string): void {
     this.#bgp.rename(from, to)
     this.#routerIds.rename(from, to)
@@ -187,9 +195,9 @@ export class Peering implements Routing {
   }
 
   /**
-   * By now a node that leaves has withdrawn what others can announce. Once routers have heard that, its sessions end,
-   * unless something is left to announce. A node that was excluded from the start keeps its sessions, as kubeadm's
-   * control planes do with MetalLB.
+   * Closes the sessions of a drained node. By now it has withdrawn all routes that other nodes can announce, and its
+   * sessions end once those withdrawals are sent, unless it still has routes. A node that was excluded from the start
+   * keeps its sessions, as kubeadm control plane nodes do with MetalLB.
    */
   settled(): void {
     const { state } = this.#drain
@@ -200,7 +208,7 @@ export class Peering implements Routing {
     supervise('taking leave of routers', this.#cease(state.leaving))
   }
 
-  /** The current state, for metrics and documents. */
+  /** The current state of the BGP and BFD sessions, for metrics and admin API responses. */
   get readings(): PeerReadings {
     return {
       node: this.#options.node,
@@ -215,7 +223,7 @@ export class Peering implements Routing {
     }
   }
 
-  /** What a user can order while it runs. */
+  /** The BGP commands that the admin API accepts at run time. */
   get orders(): Orders {
     return this.#debug
   }
@@ -229,7 +237,7 @@ export class Peering implements Routing {
     const { node, isRemoved, drainOnCordon } = this.#options
     const nodes = this.#model?.nodes ?? new Map<string, Node>()
     const ignoreExcludeLabel = ignoresExcludeLabel(this.#options.ignoreExcludeLabel, nodes)
-    // Only if a peer keeps our routes for a restart does it matter whether a speaker will return.
+    // Whether another speaker will start matters only if a peer retains the routes through graceful restart.
     const mayReturn = this.#peers.some(({ gracefulRestart }) => gracefulRestart !== null)
     const daemonSetDeleted = mayReturn && isRemoved !== undefined && (await isRemoved())
     this.#isFrozen = true
@@ -254,7 +262,7 @@ export class Peering implements Routing {
     this.#routers.close()
   }
 
-  /** Drains the routes of these peers. The time runs from when the last of them was told. */
+  /** Drains the routes of these peers. The drain time starts when the UPDATEs have been sent to all of them. */
   async #leadElsewhere(names: readonly string[]): Promise<void> {
     const { clock, drainMs } = this.#options
     if (drainMs === 0) return
@@ -271,19 +279,21 @@ export class Peering implements Routing {
     this.#apply()
   }
 
-  /** Resolves when all updates were handed to the routers, or after a time limit for slow ones. */
+  /** Resolves when all pending UPDATEs have been sent, or after a timeout for slow routers. */
   async #heard(): Promise<void> {
     await within(this.#options.clock, TELLING_MS, this.#bgp.settled())
   }
 
-  /** Determines the sessions from everything that is known now. `moved`: peers that are configured at another place. */
+  /**
+   * Computes and applies the desired BGP and BFD sessions. `moved` holds the peers whose configured endpoints changed.
+   */
   #apply(moved: ReadonlySet<string> = new Set()): void {
     if (this.#isFrozen || !this.#model) return
     const links = this.#options.links.list()
     this.#routers.watch(this.#peers.flatMap((peer) => peer.interface ?? []))
     const up = new Set([...this.#bgp.peers()].filter(isEstablished).map(({ to }) => to?.address))
     const sessions = this.#peers.flatMap((peer) => this.#routers.sessionsOf(peer, up))
-    // BFD waits, too: the router would take our packets for those of the other daemon's BFD session.
+    // A conflict also blocks BFD, because the router would attribute the packets to the other daemon's BFD session.
     const blocked = this.#detector.configure(sessions.map((one) => this.#planSetup(one.peer, one.neighbour, false)))
     const needs = (this.#left ? [] : sessions).flatMap(({ peer, neighbour }) => {
       if (!peer.bfd || blocked.has(peer.name)) return []
@@ -293,7 +303,7 @@ export class Peering implements Routing {
     this.#routes.watch(this.#peers)
     this.#bfd.configure(needs, (device) => links.find(({ name }) => name === device)?.index ?? null)
     const setups = sessions.map(({ peer, neighbour }) => withhold(this.#planSetup(peer, neighbour), blocked))
-    // A session goes on if its path is lost, but not if another path is configured that does not exist yet.
+    // A session survives the loss of its path, but not a reconfiguration to a path that does not exist yet.
     const ended = setups.filter(({ name, reach }) => reach.withheld && moved.has(bgpPeerOf(name)))
     if (ended.length > 0) this.#bgp.configure(setups.filter((setup) => !ended.includes(setup)))
     this.#bgp.configure(setups)
@@ -305,14 +315,17 @@ export class Peering implements Routing {
   #planSetup(peer: Peer, neighbour: string | null, strictStart = peer.bfd?.strictStart ?? false): PeerSetup {
     const { node } = this.#options
     const links = this.#options.links.list()
-    // If the place of the peer is not known, there is no BFD session yet, and BFD counts as not up.
+    // While the peer's address is unknown there is no BFD session, which is treated as BFD being down.
     const bfdUp = peer.bfd ? (this.#bfd.isUp(peer.name) ?? false) : null
     const routerId = this.#routerIds.get(peer, { name: node, known: this.#model?.nodes.get(node) }, links)
     const { listens } = this
     return peerSetup(peer, { links, neighbour, node, bfdUp, strictStart, leaving: this.#left, listens, routerId })
   }
 
-  /** Finds the peers that cannot hear this node now. The result is kept, since it is needed for each Service. */
+  /**
+   * Updates the peers with which this node currently cannot have a session. The result is cached because planning needs
+   * it for every Service.
+   */
   #findDeaf(): void {
     const whys = perBgpPeer(this.#bgp.peers()).map((view) => [view.name, whyDeaf(view)] as const)
     const deaf = new Map(whys.flatMap(([name, why]) => (why === null ? [] : [[name, why]])))
@@ -360,7 +373,7 @@ export class Peering implements Routing {
     for (const name of names) this.#bgp.peerUp(name)
   }
 
-  /** Forwarding to these peers is broken, so their sessions end now and not after their hold time. */
+  /** Ends the BGP sessions of peers whose BFD session went down, without waiting for the hold timer. */
   #bfdDown(names: readonly string[], why: string, isIndependent: boolean): void {
     for (const name of names) this.#bgp.peerDown(name, why, isIndependent)
     this.#apply()
@@ -368,7 +381,7 @@ export class Peering implements Routing {
 
   #drainChanged(state: DrainState): void {
     this.#said.drain(state)
-    // Routes stay marked as a last choice until they are withdrawn.
+    // Routes keep the GRACEFUL_SHUTDOWN marking until they are withdrawn.
     this.#bgp.drain(state.phase !== 'stays')
     if (state.phase === 'stays') this.#comeBack()
     this.#tellChange()

@@ -11,7 +11,7 @@ const text = [...jsonPieces(peersDocument(READINGS))].join('')
 const document: unknown = JSON.parse(text)
 const [up, down, idle] = listAt(document, 'peers')
 
-test('a session that is up, with everything about it', () => {
+test('buildPeersResponse includes all fields of an established session', () => {
   assert.deepEqual(up, {
     name: 'tor-a',
     address: '10.0.0.1',
@@ -96,7 +96,7 @@ test('a session that is up, with everything about it', () => {
   })
 })
 
-test('a session that is not up says what is missing', () => {
+test('buildPeersResponse reports null fields and the blocking reason for sessions that are down', () => {
   const fields = ['state', 'peerAsn', 'remote', 'dialledBy', 'attempts', 'bfd', 'vrf', 'expectedAsn']
   assert.deepEqual(
     fields.map((field) => fieldAt(down, field)),
@@ -107,7 +107,7 @@ test('a session that is not up says what is missing', () => {
   assert.deepEqual([fieldAt(idle, 'address'), fieldAt(idle, 'interface')], [null, 'eth1'])
 })
 
-test('routes that were sent, with their attributes', () => {
+test('buildPeersResponse lists sent routes with their path attributes', () => {
   const nextHops = ['10.0.0.11']
   const common = { peer: 'tor-a', nextHops, origin: 'igp' }
   assert.deepEqual(listAt(document, 'routes'), [
@@ -132,22 +132,22 @@ test('routes that were sent, with their attributes', () => {
   ])
 })
 
-test('routes that were not sent, with the reason', () => {
+test('buildPeersResponse lists suppressed routes with their reason', () => {
   assert.deepEqual(listAt(document, 'held'), [{ peer: 'tor-a', prefix: '2001:db8::1/128', why: 'familyNotNegotiated' }])
 })
 
-test('BFD packets that were not listened to, by reason; nothing where nobody counts them', () => {
+test('buildPeersResponse reports dropped BFD packets by reason, and omits the field without BFD', () => {
   assert.deepEqual(fieldAt(document, 'bfdDropped'), { authentication: 2 })
   const { bfdDropped: _, ...readings } = READINGS
   assert.equal(Object.hasOwn(peersDocument(readings), 'bfdDropped'), false)
 })
 
-test('no password is in it, though the BGPPeers that are read have one', () => {
+test("buildPeersResponse never includes a BGPPeer's password", () => {
   assert.equal(fieldAt(READINGS.configured('tor-a'), 'password'), 'hunter2')
   assert.doesNotMatch(text, /hunter2|password/i)
 })
 
-test('ten thousand routes are never one text', () => {
+test('buildPeersResponse streams 10,000 routes in small chunks', () => {
   const [route] = READINGS.sent('tor-a')
   const sent = (name: string) => (name === 'tor-a' && route ? Array.from({ length: 10_000 }, () => route) : [])
   const pieces = [...jsonPieces(peersDocument({ ...READINGS, sent }))]
@@ -177,7 +177,7 @@ const CAPABILITIES = [
   ],
 ] as const
 for (const [capability, expected] of CAPABILITIES) {
-  test(`capability in words: ${expected}`, () => assert.equal(capabilityText(capability), expected))
+  test(`a BGP capability is formatted as "${expected}"`, () => assert.equal(capabilityText(capability), expected))
 }
 
 const COMMUNITIES: readonly (readonly [number, string])[] = [
@@ -188,5 +188,5 @@ const COMMUNITIES: readonly (readonly [number, string])[] = [
   [0x0000_ff01, '0:65281'],
 ]
 for (const [value, expected] of COMMUNITIES) {
-  test(`community ${expected}`, () => assert.equal(communityText(value), expected))
+  test(`a BGP community is formatted as "${expected}"`, () => assert.equal(communityText(value), expected))
 }

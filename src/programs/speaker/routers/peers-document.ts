@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The looking glass: sessions with BGP peers, the routes that were sent to them, and those that were not, with the
- * reason. Routes are in lists of their own, each with its peer, so that ten thousand of them are sent one by one.
+ * BGP looking glass of the admin API: the sessions with BGP peers, the routes sent to them, and the suppressed routes
+ * with their reasons. Routes are in separate flat lists that name their peer, so that ten thousand of them can be
+ * streamed one by one.
  */
 import type { BfdView } from '../../../bfd/sessions.ts'
 import type { PeerView } from '../../../bgp/peer-setup.ts'
@@ -13,7 +14,7 @@ import type { Fields } from '../../../lib/unchecked.ts'
 import { asnOf, asPathText, capabilityText, communityText, routerIdText } from '../../daemon/bgp-words.ts'
 import type { ConfiguredPeer, PeerReadings } from './peers-readings.ts'
 
-/** Fields of the document `peers`. Its lists are made while they are read. It contains no secrets. */
+/** Builds the admin API's `peers` response. Its lists are generated lazily, and it contains no secrets. */
 export function peersDocument(readings: PeerReadings): Fields {
   const conflictCheckFailure = readings.conflictCheckFailure?.()
   return {
@@ -40,7 +41,7 @@ function* peersOf({ peers, configured, bfd, conflicts }: PeerReadings): Generato
   }
 }
 
-/** Identifies the peer, by its BGPPeer as far as that exists. */
+/** Returns the fields that identify a peer, from its BGPPeer if that still exists. */
 function placeOf({ name, to }: PeerView, peer: ConfiguredPeer | undefined): Fields {
   const address = peer?.address ? formatIp(peer.address) : (to?.address ?? null)
   return {

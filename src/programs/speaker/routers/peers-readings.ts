@@ -1,25 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the looking glass and the metrics read of a running speaker. It is computed on demand, not stored. */
+/**
+ * Read-only view of a running speaker's BGP and BFD sessions, for the looking glass and the metrics. It is computed on
+ * demand.
+ */
 import type { BfdView } from '../../../bfd/sessions.ts'
 import type { PeerView } from '../../../bgp/peer-setup.ts'
 import type { HeldRoute, SentRoute } from '../../../bgp/rib.ts'
 import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
 import type { Peer } from '../../../model/peer.ts'
 
-/** The fields of a BGPPeer that people want to see beside its session. The password is not among them. */
+/** The BGPPeer fields that are displayed with its session. Excludes the password. */
 export type ConfiguredPeer = Pick<
   Peer,
   'address' | 'interface' | 'port' | 'vrf' | 'remoteAs' | 'bfdProfile' | 'passive' | 'ebgpMultiHop'
 >
 
-/** Whether the session carries routes. */
+/** Returns whether a BGP session is in the Established state. */
 export function isEstablished({ session }: Readonly<{ session: Pick<PeerView['session'], 'state'> }>): boolean {
   return session.state === 'Established'
 }
 
 /**
- * The sessions by which BGPPeers are judged. One with several routers on its interface is judged by the sessions that
- * are up, because any host there can say that it is a router.
+ * Returns the sessions that represent the health of each BGPPeer. An unnumbered peer with several routers is
+ * represented by its established sessions if it has any, because any host on the link can claim to be a router.
  */
 export function perBgpPeer(views: Iterable<PeerView>): readonly PeerView[] {
   const all = [...views]
@@ -27,18 +30,19 @@ export function perBgpPeer(views: Iterable<PeerView>): readonly PeerView[] {
   return all.filter((view) => (up.has(bgpPeerOf(view.name)) ? isEstablished(view) : view.name === bgpPeerOf(view.name)))
 }
 
+/** Accessors for the current state of the speaker's BGP sessions, BFD sessions and routes. */
 export type PeerReadings = Readonly<{
   node: string
   peers(): Iterable<PeerView>
-  /** The BGPPeer of this name; undefined if it is gone. */
+  /** Returns the BGPPeer of this name, or undefined if it was deleted. */
   configured(name: string): ConfiguredPeer | undefined
   sent(name: string): Iterable<SentRoute>
   held(name: string): Iterable<HeldRoute>
-  /** By the name of a session: the message about another daemon's session between the same addresses. */
+  /** Returns the messages about other daemons' sessions between the same addresses, by session name. */
   conflicts?(): ReadonlyMap<string, string>
-  /** Why the speaker cannot check for such sessions; null if it can. */
+  /** Returns the reason why the speaker cannot check for conflicting sessions, or null if it can. */
   conflictCheckFailure?(): string | null
   bfd(): Iterable<BfdView>
-  /** Ignored BFD packets, by reason; absent without BFD. */
+  /** Returns the number of dropped BFD packets by reason. Absent without BFD. */
   bfdDropped?(): Readonly<Record<string, number>>
 }>

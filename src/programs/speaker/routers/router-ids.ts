@@ -5,7 +5,9 @@ import type { Link } from '../../../lib/net.ts'
 import type { Peer } from '../../../model/peer.ts'
 import { routerIdOf } from './own-side.ts'
 
-/** Keeps the router ID of each BGPPeer until another one is configured: a link that comes or goes must not restart sessions. */
+/**
+ * Caches the router ID of each BGPPeer until a different one is configured, so that link changes do not reset sessions.
+ */
 export class RouterIdCache {
   readonly #ids = new Map<string, number>()
 
@@ -22,7 +24,7 @@ export class RouterIdCache {
     if (id !== undefined) this.#ids.set(to, id)
   }
 
-  /** Forgets all other BGPPeers. */
+  /** Drops the cached router IDs of all BGPPeers that are not in `names`. */
   keep(names: ReadonlySet<string>): void {
     for (const name of this.#ids.keys()) if (!names.has(name)) this.#ids.delete(name)
   }

@@ -4,9 +4,10 @@ import type { Model } from '../../../model/model.ts'
 import type { PeerRoute } from '../../../plan/bgp.ts'
 
 /**
- * `impossible`: no session is possible before the BGPPeer or this speaker is configured differently. Reported once.
- * `renamed`: another BGPPeer has taken over the sessions of this one.
- * `conflictsChanged`: a conflict with the session of another daemon has begun or ended.
+ * A change in the state of a BGP session.
+ * - `impossible`: no session can be established until the BGPPeer or the speaker is reconfigured. Reported once.
+ * - `renamed`: another BGPPeer has taken over this peer's sessions.
+ * - `conflictsChanged`: a conflict with another daemon's session has begun or ended.
  */
 export type SessionNews =
   | PeerEvent
@@ -15,32 +16,36 @@ export type SessionNews =
   | Readonly<{ type: 'conflictsChanged' }>
 
 /**
- * How a session that is not attempted is reported. A conflict counts as a failed attempt, which becomes an Event only if
- * it lasts, because it is expected for some seconds during a migration from MetalLB.
+ * The event type with which a session that is not dialed is reported, by reason. A conflict is treated as a failed
+ * attempt, which becomes a Kubernetes Event only if it persists, because it is expected for a few seconds during a
+ * migration from MetalLB.
  */
 export const WITHHELD_EVENTS: Partial<Record<Withheld['reason'], 'impossible' | 'failed'>> = {
   notListening: 'impossible',
   bgpSessionConflict: 'failed',
 }
 
-/** The sessions with routers, as the Speaker sees them. */
+/** The interface through which the speaker announces Service routes to its BGP peers. */
 export interface Routing {
-  /** This node is leaving: it still announces, but asks routers to prefer others. */
+  /** Whether this node is in graceful shutdown: it still announces routes, but with the lowest preference. */
   readonly isDraining: boolean
-  /** Routers can connect to us. */
+  /** Whether the speaker accepts incoming BGP connections. */
   readonly listens: boolean
-  /** BGPPeers of this node that can have no session with it at present, and why. */
+  /** The reasons why this node currently cannot have a session with some of its BGPPeers, by peer name. */
   readonly deaf: ReadonlyMap<string, string>
-  /** The listener is called when `isDraining` or `deaf` has changed. */
+  /** Sets the listener that is called when `isDraining` or `unusablePeers` changes. */
   onChange(listener: () => void): void
-  /** Takes a changed configuration. */
+  /** Applies a changed configuration to the BGP sessions. */
   configured(model: Model): void
-  /** Replaces all that this node announces for the Service. */
+  /** Replaces all routes that this node announces for the Service. */
   set(service: string, routes: readonly PeerRoute[]): void
-  /** All Services were `set` once: any other route that a peer still has from us is stale. */
+  /**
+   * Signals that `set` was called once for every Service, so any other route that a peer still has from this node is
+   * stale.
+   */
   planned(): void
-  /** Everything that had to be planned was planned and `set`. */
+  /** Signals that all pending Services were planned and passed to `set`. */
   settled(): void
-  /** Ends each session in the way that was agreed with the router. */
+  /** Ends each BGP session according to the capabilities negotiated with its router. */
   stop(): Promise<void>
 }

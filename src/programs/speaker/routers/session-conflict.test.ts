@@ -29,29 +29,70 @@ type Case = Readonly<{
 }>
 
 const CASES: readonly Case[] = [
-  { title: 'the daemon has dialled the peer', isConflict: true },
-  { title: 'the peer has dialled the daemon', ports: [179, 40_000], isConflict: true },
-  { title: 'both dial port 2000 of the peer', ours: { port: 2000 }, ports: [40_000, 2000], isConflict: true },
-  { title: 'the daemon dials another BGP instance at that address', ours: { port: 2000 }, isConflict: false },
-  { title: 'the daemon listens on port 1790', ports: [1790, 40_000], isConflict: true },
-  { title: 'the daemon listens on any port, with CS6', ports: [2345, 40_000], theirs: { dscp: 48 }, isConflict: true },
+  { title: 'a session that the other daemon dialed', isConflict: true },
+  { title: 'a session that the peer dialed to the other daemon', ports: [179, 40_000], isConflict: true },
+  {
+    title: 'a session to the same non-standard peer port',
+    ours: { port: 2000 },
+    ports: [40_000, 2000],
+    isConflict: true,
+  },
+  { title: 'a session to a different BGP port of the same address', ours: { port: 2000 }, isConflict: false },
+  { title: 'a session accepted on port 1790', ports: [1790, 40_000], isConflict: true },
+  {
+    title: 'a session accepted on an arbitrary port and marked CS6',
+    ports: [2345, 40_000],
+    theirs: { dscp: 48 },
+    isConflict: true,
+  },
   { title: 'an LDP session', ports: [646, 40_000], theirs: { dscp: 48 }, isConflict: false },
-  { title: 'a proxy on the router has dialled the API server', ports: [6443, 40_000], isConflict: false },
+  { title: 'a connection from a proxy on the router to the API server', ports: [6443, 40_000], isConflict: false },
   { title: 'an SSH connection to the router', ports: [40_000, 22], isConflict: false },
-  { title: 'another source address', theirs: { local: { address: '10.0.0.12', port: 179 } }, isConflict: false },
-  { title: 'another router', theirs: { remote: { address: '10.0.0.2', port: 179 } }, isConflict: false },
-  { title: 'a socket that is bound to an interface', theirs: { deviceIndex: ETH1 }, isConflict: true },
-  { title: 'only the daemon is in a VRF', theirs: { deviceIndex: RED }, isConflict: false },
-  { title: 'only the daemon is on an interface of a VRF', theirs: { deviceIndex: IN_RED }, isConflict: false },
-  { title: 'only we are in a VRF', ours: { vrf: 'red' }, isConflict: false },
-  { title: 'both are in one VRF', ours: { vrf: 'red' }, theirs: { deviceIndex: RED }, isConflict: true },
-  { title: 'an interface of our VRF', ours: { vrf: 'red' }, theirs: { deviceIndex: IN_RED }, isConflict: true },
-  { title: 'link-local on our interface', ours: LINK_LOCAL, theirs: { deviceIndex: ETH0 }, isConflict: true },
-  { title: 'link-local on another interface', ours: LINK_LOCAL, theirs: { deviceIndex: ETH1 }, isConflict: false },
+  {
+    title: 'a session from a different source address',
+    theirs: { local: { address: '10.0.0.12', port: 179 } },
+    isConflict: false,
+  },
+  {
+    title: 'a session with a different router',
+    theirs: { remote: { address: '10.0.0.2', port: 179 } },
+    isConflict: false,
+  },
+  { title: 'a session whose socket is bound to an interface', theirs: { deviceIndex: ETH1 }, isConflict: true },
+  {
+    title: "a session in a VRF if the speaker's is in the default VRF",
+    theirs: { deviceIndex: RED },
+    isConflict: false,
+  },
+  {
+    title: "a session on a VRF's interface if the speaker's is in the default VRF",
+    theirs: { deviceIndex: IN_RED },
+    isConflict: false,
+  },
+  { title: "a session in the default VRF if the speaker's is in another VRF", ours: { vrf: 'red' }, isConflict: false },
+  { title: 'a session in the same VRF', ours: { vrf: 'red' }, theirs: { deviceIndex: RED }, isConflict: true },
+  {
+    title: 'a session on an interface of the same VRF',
+    ours: { vrf: 'red' },
+    theirs: { deviceIndex: IN_RED },
+    isConflict: true,
+  },
+  {
+    title: 'a link-local session on the same interface',
+    ours: LINK_LOCAL,
+    theirs: { deviceIndex: ETH0 },
+    isConflict: true,
+  },
+  {
+    title: 'a link-local session on a different interface',
+    ours: LINK_LOCAL,
+    theirs: { deviceIndex: ETH1 },
+    isConflict: false,
+  },
 ]
 
 for (const { title, ours: fields, ports: [localPort, remotePort] = [40_000, 179], theirs, isConflict } of CASES) {
-  test(`findConflict ${isConflict ? 'reports' : 'ignores'}: ${title}`, () => {
+  test(`findConflictingConnection ${isConflict ? 'reports' : 'ignores'} ${title}`, () => {
     const ours = { ...OURS, ...fields }
     const local = { address: ours.source ?? '', port: localPort }
     const connection = {

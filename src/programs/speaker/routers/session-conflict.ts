@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides whether a TCP connection of another process is a BGP session that ours would collide with. A router keeps one
- * session for each neighbor address, and with graceful restart it drops the older one (RFC 4724 §4.2). Pure.
+ * Decides whether another process's TCP connection is a BGP session that would collide with the speaker's. A router
+ * keeps one session per neighbor address, and with graceful restart it drops the older one (RFC 4724 §4.2). Performs no
+ * I/O.
  */
 import type { Link } from '../../../lib/net.ts'
 import type { ForeignConnection } from '../../../lib/peer-sockets.ts'
 
-/** The two ends of one of our sessions. Addresses are in canonical text, without a scope. */
+/** The endpoints of one of the speaker's BGP sessions. Addresses are in canonical text form, without a zone. */
 export type SessionEndpoints = Readonly<{
-  /** Our source address; null if the node has no route to the peer. */
+  /** The local address; null if the node has no route to the peer. */
   source: string | null
   address: string
   port: number
@@ -18,16 +19,16 @@ export type SessionEndpoints = Readonly<{
   vrf: string | null
 }>
 
-/** Port 179, and the ports to which daemons are commonly moved so that they can run beside another one. */
+/** Port 179, and the ports to which BGP daemons are commonly moved so that they can coexist with another daemon. */
 const BGP_LISTEN_PORTS: ReadonlySet<number> = new Set([179, 178, 1179, 1790, 10_179])
 /** Class selector 6, network control (RFC 4594 §3.2). BIRD, FRR and OpenBGPD mark their sessions with it. */
 const DSCP_NETWORK_CONTROL = 48
-/** RPKI-to-Router, MSDP and LDP, which routing daemons mark in the same way. */
+/** Ports of RPKI-to-Router, MSDP and LDP, which routing daemons also mark with CS6. */
 const OTHER_ROUTING_PORTS: ReadonlySet<number> = new Set([323, 639, 646])
-/** Linux takes the local port of an outgoing connection from here on, by default. */
+/** Start of Linux's default ephemeral port range for outgoing connections. */
 const MIN_EPHEMERAL_PORT = 32_768
 
-/** The first of `connections` that is a BGP session between the same two addresses in the same VRF; else null. */
+/** Returns the first connection that is a BGP session between the same two addresses in the same VRF, or null. */
 export function findConflict(
   ours: SessionEndpoints,
   connections: readonly ForeignConnection[],
@@ -42,8 +43,8 @@ export function findConflict(
 }
 
 /**
- * A router also opens connections that are not BGP, such as those of its proxy to the API server. So a connection that
- * the peer has opened counts only if its local port or its DSCP indicates BGP.
+ * Returns whether a connection looks like BGP. A router also opens other connections, such as those of a proxy to the
+ * API server, so an incoming connection qualifies only if its local port or DSCP indicates BGP.
  */
 function isBgp({ local, remote, dscp }: ForeignConnection, peerPort: number): boolean {
   if (remote.port === peerPort || local.port === peerPort || BGP_LISTEN_PORTS.has(local.port)) return true
@@ -51,7 +52,10 @@ function isBgp({ local, remote, dscp }: ForeignConnection, peerPort: number): bo
   return isAccepted && dscp === DSCP_NETWORK_CONTROL && !OTHER_ROUTING_PORTS.has(local.port)
 }
 
-/** A socket belongs to the VRF of the device to which it is bound, and an unbound one to the default VRF. */
+/**
+ * Returns whether a connection is in the session's VRF and link scope. A socket belongs to the VRF of its bound device,
+ * and an unbound socket to the default VRF.
+ */
 function isInSameScope({ deviceIndex }: ForeignConnection, ours: SessionEndpoints, links: readonly Link[]): boolean {
   const device = links.find(({ index }) => index === deviceIndex)
   if (ours.scope !== null && device?.name === ours.scope) return true
@@ -61,8 +65,8 @@ function isInSameScope({ deviceIndex }: ForeignConnection, ours: SessionEndpoint
 }
 
 /**
- * The message for the log, the status and `peers`. It names no ephemeral port, so it stays the same when the other
- * daemon reconnects.
+ * Returns the message about a BGP session conflict for the log, the status and `peers`. It omits ephemeral ports, so it
+ * does not change when the other daemon reconnects.
  */
 export function describeConflict({ source, address, vrf }: SessionEndpoints, isEstablished: boolean): string {
   const fact = `another process on this node has a BGP connection between ${source} and ${address}${vrf === null ? '' : ` in VRF ${vrf}`}`

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Logs the sessions with routers: each change, and each new reason of a failure once. */
+/** Logs the state changes of BGP sessions, and each distinct failure reason once. */
 import type { PeerEvent, Withheld } from '../../../bgp/peer-setup.ts'
 import { bgpPeerOf } from '../../../bgp/rib-keys.ts'
 import type { Log } from '../../../lib/log.ts'
@@ -11,9 +11,10 @@ const WORDS = {
   left: 'this node leaves: from now on it announces only what no other node can',
 } as const
 
+/** Logs BGP session events and drain transitions without repeating identical failures. */
 export class SessionLog {
   readonly #log: Log
-  /** The last reason for each peer that is not up, so that equal failures are logged once. */
+  /** The last logged reason for each peer that is not up, so that repeated failures are logged once. */
   readonly #said = new Map<string, string>()
   #isLeaving = false
 
@@ -21,7 +22,7 @@ export class SessionLog {
     this.#log = log
   }
 
-  /** `address` is the peer as metrics name it. */
+  /** Logs a BGP session event. `address` is the peer as labelled in the metrics. */
   told(event: PeerEvent, address: string): void {
     const about = { peer: address, bgpPeer: bgpPeerOf(event.peer), protocol: 'bgp' }
     if (event.type === 'up') {
@@ -39,11 +40,11 @@ export class SessionLog {
     }
   }
 
-  /** The peer is not dialled. Returns true if this, or its reason, is new. */
+  /** Logs that a peer is not dialed. Returns true if that state or its reason is new. */
   withheld(peer: string, { reason, message }: Withheld): boolean {
     if (this.#said.get(peer) === message) return false
     this.#said.set(peer, message)
-    // ConflictDetector has logged a warning with this message.
+    // BgpConflictDetector has already logged a warning with this message.
     if (reason === 'bgpSessionConflict') return true
     this.#log.info(`BGP peer ${peer} is not dialled: ${message}`, {
       event: 'sessionWithheld',
@@ -53,7 +54,10 @@ export class SessionLog {
     return true
   }
 
-  /** This node leaves or stays. Only the first step is logged, and none of a drained node: drain-report.ts logs the result. */
+  /**
+   * Logs a graceful shutdown transition. Only the first step is logged at info level, and none for an explicitly
+   * drained node, whose drain result is logged separately.
+   */
   drain(state: DrainState): void {
     const isKnown = this.#isLeaving
     this.#isLeaving = state.phase !== 'stays'
@@ -63,7 +67,7 @@ export class SessionLog {
     at?.(`${WORDS[state.phase]}${why}`, { event: 'drain' })
   }
 
-  /** Forgets the peers that are not on this node any more. */
+  /** Drops the state of peers that this node no longer has. */
   forget(isThere: (peer: string) => boolean): void {
     for (const peer of this.#said.keys()) if (!isThere(peer)) this.#said.delete(peer)
   }

@@ -59,31 +59,39 @@ function rig(...local: readonly string[]) {
 }
 
 const ROWS: [string, Planned, readonly string[]][] = [
-  ['on all interfaces', planned(claim('192.0.2.1')), ['answer all']],
-  ['on interfaces that are here', planned(claim('192.0.2.1', ['eth0', 'eth9'])), ['answer eth0,eth9']],
+  ['sets the Layer 2 status of a Service announced on all interfaces', planned(claim('192.0.2.1')), ['answer all']],
   [
-    'on an interface that is not here',
+    'lists the named interfaces if one of them exists',
+    planned(claim('192.0.2.1', ['eth0', 'eth9'])),
+    ['answer eth0,eth9'],
+  ],
+  [
+    'emits announceFailed if the named interface does not exist',
     planned(claim('192.0.2.1', ['eth9'])),
     ['no answer', 'Warning announceFailed a/web u 192.0.2.1'],
   ],
-  ['with IPv6 alone', planned(claim('2001:db8::1')), ['answer all']],
-  ['with IPv6 first', planned(claim('2001:db8::1', ['eth0']), claim('192.0.2.1')), ['answer eth0']],
+  ['sets the Layer 2 status of an IPv6-only Service', planned(claim('2001:db8::1')), ['answer all']],
   [
-    'with an IPv6 address whose interface is not here',
+    'uses the interfaces of the first address if it is IPv6',
+    planned(claim('2001:db8::1', ['eth0']), claim('192.0.2.1')),
+    ['answer eth0'],
+  ],
+  [
+    'emits announceFailed for an IPv6 address whose interface does not exist',
     planned(claim('2001:db8::1', ['eth9'])),
     ['no answer', 'Warning announceFailed a/web u 2001:db8::1'],
   ],
-  ['not at all', GONE, ['no answer']],
+  ['clears the Layer 2 status of a deleted Service', GONE, ['no answer']],
 ]
 for (const [name, given, expected] of ROWS) {
-  test(`a Service is announced ${name}`, () => {
+  test(`AnnouncementReporter ${name}`, () => {
     const { reports, take } = rig('eth0')
     reports.planned(given)
     assert.deepEqual(take(), expected)
   })
 }
 
-test('planned again as it was, it says nothing new; with another address it is assigned anew', () => {
+test('AnnouncementReporter emits nodeAssigned when the address changes but not for an unchanged plan', () => {
   const { reports, take } = rig('eth0')
   reports.planned(planned(claim('192.0.2.1')))
   reports.planned(planned(claim('192.0.2.1')))
@@ -92,7 +100,7 @@ test('planned again as it was, it says nothing new; with another address it is a
   assert.deepEqual(take(), ['answer all', 'Normal nodeAssigned a/web u'])
 })
 
-test('an interface that comes and goes changes the answer, and is complained about once each time', () => {
+test('AnnouncementReporter updates the status when an interface appears, and emits announceFailed once when it disappears', () => {
   const { reports, plug, take } = rig('eth0')
   reports.planned(planned(claim('192.0.2.1', ['eth9'])))
   take()
@@ -107,7 +115,7 @@ test('an interface that comes and goes changes the answer, and is complained abo
   assert.deepEqual(take(), [])
 })
 
-test('of a Service that is gone nothing is said any more', () => {
+test('AnnouncementReporter emits no Event for a deleted Service', () => {
   const { reports, take } = rig('eth0')
   reports.planned(planned(claim('192.0.2.1')))
   reports.begins('a/web', 'layer2')
@@ -124,7 +132,7 @@ const route = (last: number, peer = 'tor'): PeerRoute => {
 const sent = (...routes: readonly PeerRoute[]): Planned => ({ ...GONE, uid: 'u', bgp: { announce: true, routes } })
 const SILENT = { announce: false, reason: 'noPeer', message: '' } as const
 
-test('routes are reported with their peers, and assigned when they begin, not when only peers are others', () => {
+test('AnnouncementReporter reports BGP peers and emits nodeAssigned for new prefixes but not for changed peers', () => {
   const { reports, take } = rig()
   reports.session('tor', true)
   reports.planned(sent(route(1)))
@@ -139,7 +147,7 @@ test('routes are reported with their peers, and assigned when they begin, not wh
   assert.deepEqual(take(), ['no answer', 'not routed'])
 })
 
-test('a Service that is announced by both protocols: each is said by itself', () => {
+test('AnnouncementReporter reports Layer 2 and BGP separately for a Service announced by both', () => {
   const { reports, take } = rig('eth0')
   reports.session('tor', true)
   reports.planned({ ...planned(claim('192.0.2.1')), bgp: { announce: true, routes: [route(1)] } })
@@ -152,7 +160,7 @@ test('a Service that is announced by both protocols: each is said by itself', ()
   assert.deepEqual(take(), ['answer all', 'not routed'])
 })
 
-test('routes that no session carries are no news; they are when the first session comes up, or another peer gets them', () => {
+test('AnnouncementReporter defers the BGP nodeAssigned Event until an established session carries the routes', () => {
   const { reports, take, messages } = rig()
   for (const key of ['a/web', 'a/db', 'a/gone']) {
     reports.planned({ ...sent(route(1), route(1, 'spine')), key })
@@ -172,7 +180,7 @@ test('routes that no session carries are no news; they are when the first sessio
   ])
 })
 
-test('a BGPPeer that replaces one without a session is news, also if the status object outlives the change', () => {
+test('AnnouncementReporter emits nodeAssigned when a BGPPeer replaces one without a session, even if the status object remains', () => {
   const { reports, messages } = rig()
   reports.planned(sent(route(1)))
   reports.begins('a/web', 'bgp')
@@ -182,7 +190,7 @@ test('a BGPPeer that replaces one without a session is news, also if the status 
   assert.deepEqual(messages, ['a/web: announcing from node "n" with protocol "bgp": routes are sent to spine'])
 })
 
-test('no router hears this node for some seconds: it reports that another one announces, and then no more', async () => {
+test('AnnouncementReporter names another announcing node once if this node has no BGP session for several seconds', async () => {
   const { clock, reports, messages, hearAnother } = rig()
   const begin = (key: string) => {
     reports.planned({ ...sent(route(1)), key })
@@ -205,7 +213,7 @@ test('no router hears this node for some seconds: it reports that another one an
   )
 })
 
-test('an interface that no node has is complained about by the node that would answer, once, with what it has instead', () => {
+test('AnnouncementReporter emits announceFailed once, with the local interfaces, if no node has the named interface', () => {
   const { reports, take, messages, plug } = rig('eth1', 'eth0')
   const message = 'no node that could answer for 192.0.2.1 has interface eth9'
   const failing: Planned = { ...planned(), l2: { announce: false, reason: 'announceFailed', message } }
@@ -219,7 +227,7 @@ test('an interface that no node has is complained about by the node that would a
   assert.equal(messages.length, 1)
 })
 
-test('routes that another node reports are no news from here; what is answered is', () => {
+test('AnnouncementReporter emits only the Layer 2 Event if another node reports the BGP announcement', () => {
   const { reports, take, leaveToAnother } = rig('eth0')
   leaveToAnother()
   reports.planned({ ...planned(claim('192.0.2.1')), bgp: { announce: true, routes: [route(1)] } })

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reports the Services that this node announces: the content of their ServiceL2Status and ServiceBGPStatus, and Events
- * with MetalLB's names. `nodeAssigned` means that this node begins to announce a Service by one of the protocols,
- * `announceFailed` that it would answer if it, or any other node, had the interfaces that the advertisements name. Both
- * are written on changes only; MetalLB writes the first one each time that it looks at a Service. By BGP, a Service
- * begins when its routes are sent on the first session, and the Event names the BGPPeers. Whether routers use the routes
- * is not known. Many nodes begin at the same moment, and one of them says so, even if only others have a session.
+ * Reports the Services that this node announces, through ServiceL2Status, ServiceBGPStatus and Events with MetalLB's
+ * reasons.
+ *
+ * `nodeAssigned` means that this node starts announcing a Service by one protocol. `announceFailed` means that it would
+ * announce if it, or any other node, had the interfaces that the advertisements name. Both are emitted only on changes,
+ * whereas MetalLB emits `nodeAssigned` on every reconcile.
+ *
+ * A BGP announcement starts when its routes are sent on the first session, and the Event names the BGPPeers. Whether
+ * the routers use the routes is unknown. Many nodes start at once, so one of them emits the Event, even if only other
+ * nodes have a session.
  */
 import type { Claim } from '../../../l2/claims.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
@@ -20,44 +24,45 @@ import { BGP_STATUS, type BgpAnswer, bgpAnswerOf, type L2Answer } from './status
 export type AnnouncementReportsOptions = Readonly<{
   clock: Clock
   node: string
-  /** Interfaces that an advertisement may name on this node, up or down. */
+  /** Returns the local interfaces that an advertisement may name, whether up or down. */
   localInterfaces(): ReadonlySet<string>
-  /** Those of them that can answer ARP requests now. */
+  /** Returns the local interfaces that can currently answer ARP requests. */
   answeringInterfaces(): readonly string[]
-  /** Whether this node is the one that reports that the Service (`namespace/name`) is announced by BGP. */
+  /** Returns whether this node emits the BGP `nodeAssigned` Event for the Service (`namespace/name`). */
   reportsBgp(service: string): boolean
-  /** Another node that certainly sends the routes of the Service to a router; null if none is known. */
+  /** Returns another node that is known to send the Service's routes to a router, or null. */
   otherSender(service: string): string | null
   event(event: EventWrite): void
-  /** Sets the content of the ServiceL2Status; null: this node does not answer. */
+  /** Sets the content of the Service's ServiceL2Status; null if this node does not announce it on Layer 2. */
   answer(service: string, answer: L2Answer | null): void
-  /** Sets the content of the ServiceBGPStatus; null: this node sends no routes. */
+  /** Sets the content of the Service's ServiceBGPStatus; null if this node sends no routes for it. */
   routed(service: string, answer: BgpAnswer | null): void
 }>
 
-/** The names in Events. */
+/** Protocol names as they appear in Events. */
 type Protocol = 'layer2' | 'bgp'
 
-/** Without the routes of the plan, which are many. */
+/** The Layer 2 part of a Service's plan, without the potentially numerous BGP routes. */
 type Answered = Pick<Planned, 'key' | 'uid' | 'l2'>
 type Told = Readonly<{ uid: string; l2: Planned['l2']; ips: string; failed: string }>
 type Routed = Readonly<{ uid: string; prefixes: string; peers: BgpAnswer['peers'] }>
 
+/** Derives the per-node Service statuses and the announcement Events from the speaker's plans. */
 export class AnnouncementReports {
   readonly #options: AnnouncementReportsOptions
   /** Services that this node should announce on Layer 2. */
   readonly #told = new Map<string, Told>()
-  /** Why this node does not announce Services that it would if it had an interface. */
+  /** The last `announceFailed` message for each Service that this node would announce if it had the interface. */
   readonly #failed = new Map<string, string>()
-  /** Those of `#told` whose advertisements name interfaces. */
+  /** Keys of the Layer 2 Services whose advertisements name interfaces. */
   readonly #restricted = new Set<string>()
   /** Services whose routes this node should send. */
   readonly #routed = new Map<string, Routed>()
-  /** Those of them that this node reports, and that no known session has carried since they began. */
+  /** Keys of the BGP Services that this node reports on and whose routes no known session has carried yet. */
   readonly #unsent = new Set<string>()
-  /** BGPPeers with a session. */
+  /** Names of the BGPPeers with an established session. */
   readonly #sessions = new Set<string>()
-  /** The last list of BGPPeers, shared by successive Services with an equal one. */
+  /** The most recent list of BGPPeers, shared by consecutive Services with an equal list. */
   #usualPeers: BgpAnswer['peers'] = []
   #timer: Timer | undefined
 
@@ -75,16 +80,16 @@ export class AnnouncementReports {
     return this.#routed.size
   }
 
-  /** Call this when the interfaces of this node have changed. */
+  /** Updates the Layer 2 statuses and Events after the node's interfaces have changed. */
   interfacesChanged(): void {
-    const restricted = Array.from(this.#restricted) // a copy, since #answered removes and adds them
+    const restricted = Array.from(this.#restricted) // Copied because #updateL2 removes and re-adds keys.
     for (const key of restricted) {
       const told = this.#told.get(key)
       if (told) this.#answered({ key, uid: told.uid, l2: told.l2 })
     }
   }
 
-  /** This node announces the Service, and no earlier process on this node did. */
+  /** Emits `nodeAssigned` for a Service that this node announces and that no earlier process on this node announced. */
   begins(key: string, protocol: Protocol): void {
     const { node, reportsBgp } = this.#options
     if (protocol === 'layer2') return this.#assigned(key, this.#told.get(key)?.uid, `"${node}" with protocol "layer2"`)
@@ -100,19 +105,20 @@ export class AnnouncementReports {
   }
 
   /**
-   * Call this when another node may have its first session with a router. That node is reported if this one still has no
-   * session some seconds later. By then the others have also heard of their BGPPeers, and say if they have none.
+   * Must be called when another node may have established its first BGP session. That node is named in the Event if
+   * this node still has no session a few seconds later. By then the other nodes have also loaded their BGPPeers and
+   * published whether they have a session.
    */
   othersChanged(): void {
     if (this.#unsent.size > 0) this.#timer ??= this.#options.clock.after(PATIENCE_MS, () => this.#sentByOthers())
   }
 
-  /** Reports nothing more. */
+  /** Cancels the pending report. */
   close(): void {
     this.#timer?.cancel()
   }
 
-  /** A session with this BGPPeer came up, or is over. */
+  /** Records that a session with the BGPPeer came up or went down. */
   session(peer: string, isUp: boolean): void {
     if (!isUp) return void this.#sessions.delete(peer)
     this.#sessions.add(peer)
@@ -157,7 +163,8 @@ export class AnnouncementReports {
       this.#routed.set(key, { uid, prefixes: prefixesOf(bgp.routes), peers: this.#usualPeers })
     } else {
       this.#routed.delete(key)
-      // While the Service exists, its status object may stay until other routes begin; then it does not begin again.
+      // While the Service exists, its status object may remain until new routes are sent, and no second start is
+      // signalled, so keep it pending.
       if (!bgp) this.#unsent.delete(key)
     }
     this.#options.routed(key, answer)
@@ -177,19 +184,19 @@ export class AnnouncementReports {
     }
   }
 
-  /** MetalLB's event. */
+  /** Emits MetalLB's `nodeAssigned` Event. */
   #assigned(key: string, uid: string | undefined, by: string): void {
     this.#say(key, uid, { type: 'Normal', reason: 'nodeAssigned', message: `announcing from node ${by}` })
   }
 
-  /** MetalLB's event, whose text only says that an interface does not exist. */
+  /** Emits MetalLB's `announceFailed` Event. MetalLB's own message states only that an interface does not exist. */
   #fails(key: string, uid: string, why: string): void {
     const { node, answeringInterfaces } = this.#options
     const there = list(answeringInterfaces().toSorted()) || 'none'
     this.#say(key, uid, { type: 'Warning', reason: 'announceFailed', message: `${why}; node ${node} has ${there}` })
   }
 
-  /** The interfaces of the first address that is answered, as in MetalLB. */
+  /** Builds the Layer 2 status from the interfaces of the first announced address, as MetalLB does. */
   #answerFor(claims: readonly Claim[]): L2Answer | null {
     const first = claims.find((claim) => !this.#isNowhere(claim))
     if (!first) return null
@@ -200,7 +207,10 @@ export class AnnouncementReports {
     return interfaces !== 'all' && interfaces.every((name) => !this.#options.localInterfaces().has(name))
   }
 
-  /** `uid` is undefined if the Service is not announced any more; then there is nothing to report. */
+  /**
+   * Emits an Event on a Service. Does nothing if `uid` is undefined, which means that the Service is no longer
+   * announced.
+   */
   #say(key: string, uid: string | undefined, said: Pick<EventWrite, 'type' | 'reason' | 'message'>): void {
     if (uid === undefined) return
     const [namespace = '', name = ''] = key.split('/')
@@ -208,7 +218,7 @@ export class AnnouncementReports {
   }
 }
 
-/** The addresses in these routes, whichever routers get them. */
+/** Returns the distinct prefixes of the routes as a sorted, comma-separated string, regardless of their peers. */
 function prefixesOf(routes: readonly PeerRoute[]): string {
   return [...new Set(routes.map(({ route }) => formatCidr(route.prefix)))].toSorted().join()
 }

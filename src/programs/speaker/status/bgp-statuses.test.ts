@@ -33,7 +33,7 @@ function rig(
   for (const [service, answer] of Object.entries(wanted)) statuses.set(service, answer)
   objects.follow((event) => statuses.take(event))
   statuses.begin()
-  /** Waits until everything is written and the events about it have arrived. */
+  /** Waits until all statuses are written and their watch events have arrived. */
   const settle = async () => {
     await clock.advance(60_000)
     await statuses.settled()
@@ -43,7 +43,7 @@ function rig(
   return { objects, statuses, lines, begun, settle, said }
 }
 
-test('a node that sends routes says to whom, follows them, and takes it back when there are none', async () => {
+test('ServiceBGPStatus is created with the peers, updated when they change, and deleted when the routes are withdrawn', async () => {
   const { objects, statuses, settle, begun, said } = rig()
   statuses.set('default/web', TOR)
   await settle()
@@ -59,7 +59,7 @@ test('a node that sends routes says to whom, follows them, and takes it back whe
   assert.deepEqual(objects.calls, ['create default/web', 'write default/web', 'write default/web', 'delete bgp-1'])
 })
 
-test('what other nodes say of the same Service is left alone, whatever this node does', async () => {
+test('ServiceBGPStatus objects of other nodes for the same Service are left untouched', async () => {
   const { objects, statuses, settle } = rig()
   objects.put('bgp-x', 'default/web', { node: 'you', answer: TOR })
   statuses.take({ type: 'applied', object: objects.objects.get('bgp-x') ?? assert.fail() })
@@ -71,7 +71,7 @@ test('what other nodes say of the same Service is left alone, whatever this node
   assert.deepEqual(objects.nodes(), ['web you'])
 })
 
-test('what an earlier process of this node left is taken over or removed', async () => {
+test('ServiceBGPStatus objects left by a previous process are adopted or deleted', async () => {
   const left: [string, string, BgpAnswer | null][] = [
     ['bgp-a', 'default/right', TOR],
     ['bgp-b', 'default/gone', TOR],
@@ -93,7 +93,7 @@ test('what an earlier process of this node left is taken over or removed', async
   assert.deepEqual(begun, [])
 })
 
-test('one that somebody deletes is made again', async () => {
+test('ServiceBGPStatus is recreated after an external deletion', async () => {
   const { objects, statuses, settle, said } = rig()
   statuses.set('default/web', TOR)
   await settle()
@@ -102,22 +102,22 @@ test('one that somebody deletes is made again', async () => {
   assert.deepEqual(said(), ['bgp-2 tor'])
 })
 
-test('one that is gone when its status is to be written is made again', async () => {
+test('ServiceBGPStatus is recreated if it is missing when its status is written', async () => {
   const { objects, statuses, settle, said } = rig({}, [['bgp-a', 'default/web', TOR]])
-  objects.objects.delete('bgp-a') // the event about this is still on its way
+  objects.objects.delete('bgp-a') // The watch event for the deletion has not arrived yet.
   statuses.set('default/web', BOTH)
   await settle()
   assert.deepEqual(said(), ['bgp-1 spine,tor'])
 })
 
-test('a Service that was never announced here costs nothing', async () => {
+test('ServiceBGPStatus causes no API call for a Service that this node never announced', async () => {
   const { objects, statuses, settle } = rig()
   for (let index = 0; index < 1000; index++) statuses.set(`default/s${index}`, null)
   await settle()
   assert.deepEqual(objects.calls, [])
 })
 
-test('the API server is away: said once a minute, and in the end all is right', async () => {
+test('ServiceBGPStatus writes are retried during an API server outage, with one log line per minute', async () => {
   const { objects, statuses, lines, settle, said } = rig()
   objects.faults = Array.from({ length: 8 }, () => new Fault({ code: 'unavailable' }, 'the API server is away'))
   statuses.set('default/a', TOR)
@@ -128,7 +128,7 @@ test('the API server is away: said once a minute, and in the end all is right', 
   assert.match(lines[0] ?? '', /ServiceBGPStatus objects cannot be written, will be retried.*the API server is away/)
 })
 
-test('what the API server will never accept is not sent again until something changes', async () => {
+test('a ServiceBGPStatus rejected as invalid is not retried until it changes', async () => {
   const { objects, statuses, lines, settle, said } = rig()
   objects.faults = [new Fault({ code: 'invalid' }, 'a label is too long')]
   statuses.set('default/web', TOR)
@@ -140,13 +140,13 @@ test('what the API server will never accept is not sent again until something ch
   assert.deepEqual(said(), ['bgp-1 spine,tor'])
 })
 
-test('routes that came and went while their object waited cost nothing', async () => {
+test('ServiceBGPStatus is not created for routes that are withdrawn while the write is rate-limited', async () => {
   const { objects, statuses, settle } = rig()
   for (let index = 0; index < 60; index++) statuses.set(`default/s${index}`, TOR)
   for (let index = 0; index < 60; index++) statuses.set(`default/s${index}`, null)
   await settle()
-  // Only the writes whose turn came at once were under way.
+  // Only the writes that the rate limiter allowed immediately were started.
   const { length } = objects.calls.filter((call) => call.startsWith('create'))
-  assert.ok(length <= 8, `${length} were made`)
+  assert.ok(length <= 8, `${length} objects were created`)
   assert.deepEqual(objects.nodes(), [])
 })

@@ -6,12 +6,12 @@ import { findOwnPod, type OwnPodOptions } from '../../daemon/own-pod.ts'
 import { Writer } from '../../daemon/writer.ts'
 
 /**
- * Writes into the ConfigurationState `speaker-<node>` why this speaker cannot start. When it can, Reports takes over
- * the object, and corrects it.
+ * Writes the reason why this speaker cannot start to the ConfigurationState `speaker-<node>`. Once the speaker starts,
+ * the status reporter takes over the object and clears the error.
  */
 export async function complain(why: string, options: OwnPodOptions & Readonly<{ node: string }>): Promise<void> {
   const { api, namespace, node, clock, log } = options
-  const owner = await findOwnPod(options, new AbortController().signal) // closing the client ends it
+  const owner = await findOwnPod(options, new AbortController().signal) // Closing the API client aborts the request.
   const common = { api, versions: new Versions(), mayWrite: () => true, clock }
   const sink = openSink({ ...common, component: 'speaker', nodeName: node, owner: () => owner })
   const wallMs = clock.wallMs()

@@ -51,7 +51,7 @@ const status = (summary: string, since: string) => ({
 const START = '1970-01-01T00:00:00Z'
 const LATER = '1970-01-01T00:01:00Z'
 
-test('nothing is written before it is known what is there; then what differs, once', () => {
+test('ConfigurationStateReporter writes nothing before start, and then writes a changed status once', () => {
   const { state, take } = rig()
   state.report([])
   assert.deepEqual(take(), [])
@@ -60,7 +60,7 @@ test('nothing is written before it is known what is there; then what differs, on
   assert.deepEqual(take(), [status('', START)])
 })
 
-test('the time is that of the transition', () => {
+test('ConfigurationStateReporter updates lastTransitionTime only when the condition status changes', () => {
   const { state, take, pass } = rig()
   state.begin()
   state.report([error('a')])
@@ -72,7 +72,7 @@ test('the time is that of the transition', () => {
   assert.deepEqual(take(), [status('', LATER)])
 })
 
-test('what an earlier process wrote is not written again; an empty summary may be left out there', () => {
+test('ConfigurationStateReporter does not rewrite an equal status from a previous process, even without errorSummary', () => {
   const { state, tell, take, pass } = rig()
   const { errorSummary: _, ...rest } = status('', START)
   tell('applied', rest)
@@ -82,7 +82,7 @@ test('what an earlier process wrote is not written again; an empty summary may b
   assert.deepEqual(take(), [])
 })
 
-test('deleted or changed by somebody, it comes back', () => {
+test('ConfigurationStateReporter restores the object after an external change or deletion', () => {
   const { state, tell, take } = rig()
   state.begin()
   state.report([])
@@ -91,7 +91,7 @@ test('deleted or changed by somebody, it comes back', () => {
   assert.equal(take().length, 3)
 })
 
-test('what is wrong with the node is a condition as long as it lasts', () => {
+test('ConfigurationStateReporter reports a node finding as a condition until it clears', () => {
   const { state, take, pass } = rig()
   state.begin()
   state.report([])
@@ -111,7 +111,7 @@ test('what is wrong with the node is a condition as long as it lasts', () => {
   assert.deepEqual(take(), [healthy, said('eth0 is larger'), said('eth0 is much larger'), healthy])
 })
 
-test('what is left on the drained node is a condition until it is drained no more, and takes no turn', () => {
+test('ConfigurationStateReporter writes the drain status without rate limiting and clears it after the drain', () => {
   const { state, take, urgent } = rig()
   state.begin()
   state.report([])

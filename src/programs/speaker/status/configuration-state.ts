@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the ConfigurationState `speaker-<node>` equal to the current problems (metallb-crds: ConfigurationState), to what
- * the speaker finds wrong with its node, and to what it says while the node is drained.
+ * Keeps the ConfigurationState `speaker-<node>` (see metallb-crds) up to date with the configuration problems, the
+ * findings of the node checks, and the drain status.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Finding } from '../../../advice/finding.ts'
@@ -18,22 +18,23 @@ export type ConfigurationStateOptions = Readonly<{
   clock: Clock
   namespace: string
   node: string
-  /** `isUrgent`: somebody may wait for it. */
+  /** Writes the status. `isUrgent` is true if a user or the controller may be waiting for it. */
   write(write: StatusWrite, isUrgent: boolean): void
 }>
 
+/** Computes and writes the status of this speaker's ConfigurationState. */
 export class ConfigurationState {
   readonly #options: ConfigurationStateOptions
   readonly #name: string
   #summary: string | null = null
-  /** By topic. */
+  /** Findings by topic. */
   readonly #findings = new Map<string, readonly Finding[]>()
-  /** Further status fields, by topic. */
+  /** Additional status fields by topic. */
   readonly #fields = new Map<string, Fields>()
   #drained: DrainResult | null = null
   #openConnections: number | null = null
   #surrounding: Surrounding = EMPTY_SURROUNDING
-  /** The status that the object has, or is about to have. */
+  /** The status that the object has or that is being written. */
   #told: Fields | null = null
   #begun = false
 
@@ -42,7 +43,10 @@ export class ConfigurationState {
     this.#name = `speaker-${options.node}`
   }
 
-  /** Returns true if the event is about this object. If somebody else changed or deleted it, it is written again. */
+  /**
+   * Handles a watch event and returns whether it concerns this ConfigurationState. Rewrites the object if another
+   * client changed or deleted it.
+   */
   take({ type, object }: ObjectEvent): boolean {
     if (object.kind !== 'ConfigurationState' || object.metadata.name !== this.#name) return false
     this.#told = type === 'applied' ? fieldsOf(object['status']) : null
@@ -50,7 +54,7 @@ export class ConfigurationState {
     return true
   }
 
-  /** Takes the complete list of problems. */
+  /** Replaces the list of configuration problems. */
   report(problems: readonly Problem[]): void {
     const summary = summaryOf(problems)
     if (summary === this.#summary) return
@@ -58,14 +62,17 @@ export class ConfigurationState {
     this.#put()
   }
 
-  /** Takes all that is wrong with the node, one finding of each code. Other parts name a `topic` of their own. */
+  /**
+   * Replaces the findings (at most one per code) and the additional status fields of a topic. The node checks use the
+   * default topic, and each other component has a separate one.
+   */
   found(findings: readonly Finding[], topic = 'node', fields: Fields = {}): void {
     this.#findings.set(topic, findings)
     this.#fields.set(topic, fields)
     this.#put()
   }
 
-  /** Takes the networks that this speaker tells of, and the strangers in them. */
+  /** Sets the networks that this speaker reports and the external hosts found in them. */
   surrounded(surrounding: Surrounding): void {
     if (isDeepStrictEqual(surrounding, this.#surrounding)) return
     // The controller delays allocations from a new pool until it reads that the pool has been probed.
@@ -74,7 +81,10 @@ export class ConfigurationState {
     this.#put(isAwaited)
   }
 
-  /** Takes what is left on the drained node; null if it is not drained. `kubectl metallb drain` believes only this. */
+  /**
+   * Sets what the drained node still announces, or null if it is not drained. `kubectl metallb drain` relies solely on
+   * this status.
+   */
   drained(result: DrainResult | null): void {
     this.#drained = result
     this.#put()
@@ -86,7 +96,7 @@ export class ConfigurationState {
     this.#put()
   }
 
-  /** The existing object was read; nothing is written before. */
+  /** Enables writes. Must be called after the existing object has been read. */
   begin(): void {
     this.#begun = true
     this.#put()

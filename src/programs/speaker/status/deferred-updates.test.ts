@@ -11,7 +11,7 @@ function createUpdates() {
   return { clock, idle, applied, updates: new DeferredUpdates({ clock, waitUntilIdle: () => idle.promise, apply }) }
 }
 
-test('DeferredUpdates applies at once before start, and later only the latest value, after planning', async () => {
+test('DeferredStatusUpdates applies immediately before start, and afterwards applies only the latest value once planning ends', async () => {
   const { clock, idle, applied, updates } = createUpdates()
   updates.set('web', 1)
   updates.start()
@@ -23,7 +23,7 @@ test('DeferredUpdates applies at once before start, and later only the latest va
   assert.deepEqual(applied, ['web=1', 'web=3'])
 })
 
-test('DeferredUpdates applies all updates in batches, even if planning never ends', async () => {
+test('DeferredStatusUpdates applies all updates in batches, even if planning never ends', async () => {
   const { clock, applied, updates } = createUpdates()
   updates.start()
   for (let index = 0; index < 100; index++) updates.set(`web-${index}`, index)

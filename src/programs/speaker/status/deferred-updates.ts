@@ -2,10 +2,13 @@
 import { type Clock, sleep, within } from '../../../lib/clock.ts'
 import { supervise } from '../../../lib/supervise.ts'
 
-/** 1,600 updates a second cost little CPU time, and are still far more than can be written. */
+/**
+ * Status updates applied per batch. The resulting 1,600 updates per second need little CPU time and still far exceed
+ * the write rate limit.
+ */
 const BATCH_SIZE = 32
 const BATCH_INTERVAL_MS = 20
-/** A speaker that never stops planning must still report. */
+/** Maximum time to wait for planning to finish, so that a speaker that plans continuously still reports. */
 const MAX_WAIT_MS = 5000
 
 export type DeferredUpdatesOptions<Value> = Readonly<{
@@ -16,8 +19,8 @@ export type DeferredUpdatesOptions<Value> = Readonly<{
 }>
 
 /**
- * Keeps status computations out of the loop that plans Services, where each of them would delay all later routes. Only
- * the latest value of each Service is applied, in batches, after planning has ended.
+ * Defers status computations out of the Service planning loop, where each would delay all later routes. Only the latest
+ * value for each Service is applied, in batches, after planning has finished.
  */
 export class DeferredUpdates<Value> {
   readonly #options: DeferredUpdatesOptions<Value>
@@ -29,7 +32,10 @@ export class DeferredUpdates<Value> {
     this.#options = options
   }
 
-  /** Until this call, updates are applied at once: a starting speaker deletes the status objects that it has not set. */
+  /**
+   * Starts deferring. Before this call updates are applied immediately, because a starting speaker deletes the status
+   * objects that it has not set.
+   */
   start(): void {
     this.#isDeferring = true
   }
@@ -48,7 +54,7 @@ export class DeferredUpdates<Value> {
     await this.#draining
   }
 
-  /** Drops the pending updates, and defers no more. */
+  /** Drops the pending updates and stops deferring. */
   close(): void {
     this.#isDeferring = false
     this.#pending.clear()

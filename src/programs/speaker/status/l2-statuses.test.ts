@@ -12,7 +12,7 @@ import { L2_STATUS, type L2Answer } from './status-forms.ts'
 const ALL: L2Answer = { interfaces: null }
 const FAST: Clock = { ...systemClock, after: (delayMs, fire) => systemClock.after(delayMs / 100, fire) }
 
-/** Without a limit. */
+/** A rate limiter that never waits. */
 const FREE: Pick<Pace, 'turn'> = { turn: async () => {} }
 
 const l2Objects = () => new StatusObjects<L2Answer>(L2_STATUS)
@@ -39,7 +39,7 @@ function rig(objects: StatusObjects<L2Answer>, { pace = FREE, wanted = [] as rea
   return { statuses, lines, begun, settle }
 }
 
-test('a node that answers says so in two steps, and takes it back', async () => {
+test('ServiceL2Status is created and then written when the node announces, and deleted when it stops', async () => {
   const objects = l2Objects()
   const { statuses, settle, begun } = rig(objects)
   statuses.set('default/web', ALL)
@@ -52,7 +52,7 @@ test('a node that answers says so in two steps, and takes it back', async () => 
   statuses.close()
 })
 
-test('what a node before us left behind is removed, and of other Services nothing', async () => {
+test('ServiceL2Status of the previous owner is deleted, while those of other Services are kept', async () => {
   const objects = l2Objects()
   objects.put('l2-y', 'default/web', { node: 'you', answer: ALL })
   objects.put('l2-z', 'default/other', { node: 'you', answer: ALL })
@@ -63,7 +63,7 @@ test('what a node before us left behind is removed, and of other Services nothin
   statuses.close()
 })
 
-test('many Services taken over at once are looked up by one list', async () => {
+test('ServiceL2Status objects of previous owners are found with one list request after a bulk takeover', async () => {
   const objects = l2Objects()
   const names = Array.from({ length: 20 }, (_, index) => `s${index}`)
   for (const name of names) objects.put(`l2-${name}`, `default/${name}`, { node: 'you', answer: ALL })
@@ -78,7 +78,7 @@ test('many Services taken over at once are looked up by one list', async () => {
   statuses.close()
 })
 
-test('what an earlier process of this node left: right ones cost nothing, the others go', async () => {
+test('ServiceL2Status objects left by a previous process are kept, completed or deleted as needed', async () => {
   const objects = l2Objects()
   objects.put('l2-a', 'default/kept', { answer: ALL })
   objects.put('l2-b', 'default/gone', { answer: ALL })
@@ -93,7 +93,7 @@ test('what an earlier process of this node left: right ones cost nothing, the ot
   statuses.close()
 })
 
-test('one that somebody deletes is made again', async () => {
+test('ServiceL2Status is recreated after an external deletion', async () => {
   const objects = l2Objects()
   const { statuses, settle } = rig(objects)
   statuses.set('default/web', ALL)
@@ -104,7 +104,7 @@ test('one that somebody deletes is made again', async () => {
   statuses.close()
 })
 
-test('the interfaces follow', async () => {
+test('ServiceL2Status is updated when the announcing interfaces change', async () => {
   const objects = l2Objects()
   const { statuses, settle } = rig(objects)
   statuses.set('default/web', ALL)
@@ -115,7 +115,7 @@ test('the interfaces follow', async () => {
   statuses.close()
 })
 
-test('faults are retried and said once; in the end all is right, and nothing twice', async () => {
+test('ServiceL2Status writes are retried after API errors, with one log line and no duplicates', async () => {
   const objects = l2Objects()
   objects.faults = Array.from({ length: 12 }, () => new Fault({ code: 'unavailable' }, 'the API server is away'))
   const { statuses, lines, settle } = rig(objects)
@@ -127,7 +127,7 @@ test('faults are retried and said once; in the end all is right, and nothing twi
   statuses.close()
 })
 
-test('what the API server will never accept is not sent again until something changes', async () => {
+test('a ServiceL2Status rejected as invalid is not retried until it is set again', async () => {
   const objects = l2Objects()
   objects.faults = [new Fault({ code: 'invalid' }, 'a label is too long')]
   const { statuses, lines, settle } = rig(objects)
@@ -144,7 +144,7 @@ test('what the API server will never accept is not sent again until something ch
   statuses.close()
 })
 
-test('the rate is bounded, and the state that came last is what is written', async () => {
+test('ServiceL2Status writes respect the rate limit and write only the latest state', async () => {
   const objects = l2Objects()
   const pace = new Pace(systemClock, { node: 'me', ring: () => new Set(['a', 'b', 'c', 'd', 'me']) })
   const { statuses, settle } = rig(objects, { pace })
@@ -159,7 +159,7 @@ test('the rate is bounded, and the state that came last is what is written', asy
   statuses.close()
 })
 
-test('ServiceStatuses: Services that keep changing do not keep another namespace from its status', async () => {
+test('ServiceL2Status writes for flapping Services do not starve another namespace', async () => {
   const objects = l2Objects()
   const flapping = Array.from({ length: 20 }, (_, index) => `tenant/s${index}`)
   const api = objects.api()

@@ -8,7 +8,7 @@ import { Pace, type PaceOptions } from './pace.ts'
 const RING = new Set(['a', 'b', 'c'])
 const SLOT_MS = 1000 / WRITES_PER_SECOND
 
-/** `count` callers that want a turn at once, and the slot in which each got it, counted from now on. */
+/** Starts `count` concurrent callers and records the slot that each gets, counted from now. */
 function crowd(
   count: number,
   { clock = new SimClock(), ...options }: Partial<PaceOptions> & { clock?: SimClock } = {},
@@ -21,22 +21,22 @@ function crowd(
 }
 
 const ROWS: [string, Partial<PaceOptions>, readonly number[]][] = [
-  ['alone has every slot', { ring: () => new Set(['a']) }, [0, 1, 2, 3]],
-  ['of three has every third one', {}, [0, 3, 6, 9]],
-  ['in the second place has the one after it', { node: 'b' }, [1, 4, 7, 10]],
-  ['in the third place has the last one', { node: 'c' }, [2, 5, 8, 11]],
-  ['that the ring does not have yet shares with another', { node: 'bb' }, [2, 5, 8, 11]],
-  ['without a ring has every slot', { ring: () => new Set() }, [0, 1, 2, 3]],
+  ['every slot to a single speaker', { ring: () => new Set(['a']) }, [0, 1, 2, 3]],
+  ['every third slot to the first of three speakers', {}, [0, 3, 6, 9]],
+  ['every third slot, offset by one, to the second of three speakers', { node: 'b' }, [1, 4, 7, 10]],
+  ['every third slot, offset by two, to the third of three speakers', { node: 'c' }, [2, 5, 8, 11]],
+  ["another member's slots to a speaker that has not joined yet", { node: 'bb' }, [2, 5, 8, 11]],
+  ['every slot to a speaker without a memberlist', { ring: () => new Set() }, [0, 1, 2, 3]],
 ]
 for (const [name, options, expected] of ROWS) {
-  test(`a speaker ${name}`, async () => {
+  test(`ClusterRateLimiter grants ${name}`, async () => {
     const { clock, turns } = crowd(4, options)
     await clock.advance(1000)
     assert.deepEqual(turns, expected)
   })
 }
 
-test('all speakers together write at one rate, whatever their number', async () => {
+test('ClusterRateLimiter keeps the same cluster-wide rate for any number of speakers', async () => {
   for (const size of [1, 3, 100, 1000]) {
     const clock = new SimClock()
     await clock.advance(7)
@@ -49,7 +49,7 @@ test('all speakers together write at one rate, whatever their number', async () 
   }
 })
 
-test('those who wait have more turns as soon as the ring is smaller', async () => {
+test('ClusterRateLimiter serves queued callers faster as soon as the memberlist shrinks', async () => {
   let ring = RING
   const { clock, turns } = crowd(6, { ring: () => ring })
   await clock.advance(3 * SLOT_MS)
@@ -58,7 +58,7 @@ test('those who wait have more turns as soon as the ring is smaller', async () =
   assert.deepEqual(turns, [0, 3, 6, 7, 8, 9])
 })
 
-test('somebody sets the clock: it goes on, and no turn comes later than a round after the last one', async () => {
+test('ClusterRateLimiter grants a slot at least once per round when the wall clock is stepped', async () => {
   const { clock, turns } = crowd(20)
   for (const byMs of [-3_600_007, 7_200_000, 3]) {
     await clock.advance(100)
@@ -69,7 +69,7 @@ test('somebody sets the clock: it goes on, and no turn comes later than a round 
   assert.ok(turns.every((slot, at) => slot - (turns[at - 1] ?? slot) <= RING.size))
 })
 
-test('what is more urgent goes first', async () => {
+test('ClusterRateLimiter waits for more urgent work to finish', async () => {
   const { promise, resolve } = Promise.withResolvers<undefined>()
   const { clock, turns } = crowd(3, { free: async () => await promise })
   await clock.advance(1000)
@@ -79,7 +79,7 @@ test('what is more urgent goes first', async () => {
   assert.deepEqual(turns, [81, 84, 87])
 })
 
-test('but not for ever', async () => {
+test('ClusterRateLimiter waits at most 5 s for more urgent work', async () => {
   const { clock, turns } = crowd(1, { ring: () => new Set(), free: () => new Promise(() => {}) })
   await clock.advance(4999)
   assert.deepEqual(turns, [])
@@ -87,7 +87,7 @@ test('but not for ever', async () => {
   assert.deepEqual(turns, [5000 / SLOT_MS])
 })
 
-test('nobody knocks at a door that nobody opens, and then all go at their pace', async () => {
+test('ClusterRateLimiter grants no slot while the receiver is unreachable, and then resumes at the normal rate', async () => {
   const { promise, resolve } = Promise.withResolvers<undefined>()
   const { clock, turns } = crowd(4, { reachable: async () => await promise })
   await clock.advance(60_000)

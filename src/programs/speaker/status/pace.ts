@@ -4,33 +4,33 @@ import { WRITES_PER_SECOND } from '../../daemon/status-budget.ts'
 
 export type PaceOptions = Readonly<{
   node: string
-  /** Nodes with a live speaker, which share the rate. */
+  /** Returns the nodes with a live speaker, which share the rate limit. */
   ring(): ReadonlySet<string>
-  /** Turns of all speakers together; without it, the rate of status writes. */
+  /** Returns the cluster-wide number of slots per second. Defaults to the rate of status writes. */
   perSecond?(): number
-  /** Resolves when the receiver can be reached. Without it, it always can. */
+  /** Resolves when the receiver is reachable. If unset, it is assumed to be reachable. */
   reachable?(): Promise<void>
-  /** Resolves when nothing more urgent is left to do. Without it, nothing is. */
+  /** Resolves when no more urgent work remains. If unset, there is no such wait. */
   free?(): Promise<void>
 }>
 
-/** More urgent work that takes longer may never end, and the reports about it would be missed. */
+/** Maximum time to yield to more urgent work, which may never end and would then suppress the reports about it. */
 const PATIENCE_MS = 5000
 
 /**
- * Limits how often the speakers of a cluster write, all together, and lets more urgent work go first for up to 5 s.
- * Callers get their turns in the order of their arrival.
+ * Rate limit shared by all speakers of a cluster. Callers are served in FIFO order, after yielding to more urgent work
+ * for up to 5 s.
  *
- * The speakers take turns without a word: each one may write in the slot that belongs to its place in the
- * sorted list of the ring, again and again. Wrong clocks, and rings that differ for a moment, make two write at the same
- * time, but neither writes more often.
+ * It uses time-division slots without any coordination: each speaker uses the recurring wall clock slot that
+ * corresponds to its position in the sorted member list. Clock skew or briefly inconsistent member lists make two
+ * speakers use the same slot, but neither exceeds its own share.
  */
 export class Pace {
   readonly #clock: Clock
   readonly #options: PaceOptions
-  /** The last slot that was used, on the monotonic clock. */
+  /** Monotonic time of the last slot used. */
   #lastMs = Number.NEGATIVE_INFINITY
-  /** Ends with the turn of the last caller. */
+  /** Resolves when the last queued caller gets its slot. */
   #queue = Promise.resolve()
 
   constructor(clock: Clock, options: PaceOptions) {
@@ -38,7 +38,7 @@ export class Pace {
     this.#options = options
   }
 
-  /** Resolves when it is the caller's turn, and `afterMs` from now at the earliest. */
+  /** Resolves at this speaker's next free slot, at least `afterMs` from now. */
   async turn(afterMs = 0): Promise<void> {
     const { reachable, free } = this.#options
     await reachable?.()
@@ -55,7 +55,8 @@ export class Pace {
     for (const name of nodes) if (name < node) place++
     const roundMs = Math.max(1, nodes.size) * slotMs
     const nowMs = this.#clock.monotonicMs()
-    const earliestMs = Math.max(nowMs + afterMs, this.#lastMs + slotMs / 2) // later than that is the next slot's
+    // Half a slot ensures that the last slot is not reused.
+    const earliestMs = Math.max(nowMs + afterMs, this.#lastMs + slotMs / 2)
     const inRoundMs = (this.#clock.wallMs() - nowMs + earliestMs - place * slotMs) % roundMs
     this.#lastMs = inRoundMs === 0 ? earliestMs : earliestMs + roundMs - inRoundMs
     if (this.#lastMs > nowMs) await sleep(this.#clock, this.#lastMs - nowMs)

@@ -11,7 +11,7 @@ import { listAt } from '../../../lib/unchecked.ts'
 import { EMPTY_SURROUNDING } from '../../../model/network.ts'
 import { Reports } from './reports.ts'
 
-/** With so many speakers, each may write about every 4 s. */
+/** With 300 speakers, each may write about every 4 s. */
 const MEMBERS = new Set(Array.from({ length: 300 }, (_, at) => `node-${at}`))
 const FINDING = { code: 'mtuDiffers', severity: 'warning', message: 'eth0 is larger', fix: '' } as const
 const PROBED = {
@@ -20,10 +20,10 @@ const PROBED = {
   probedPools: ['lan/5d41402a'],
 }
 
-test('Reports: a rate-limited ConfigurationState write neither delays nor overwrites a later urgent one', async () => {
+test('SpeakerStatusReporter does not let a rate-limited ConfigurationState write delay or overwrite a later urgent one', async () => {
   const clock = new SimClock()
   const store = new StatusStore(clock)
-  /** The number of probe answers in each write. */
+  /** The number of external hosts in each write. */
   const written: number[] = []
   const api: KubeApi = {
     request(request) {

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Everything that a speaker writes to the API server: ServiceL2Status, ServiceBGPStatus and BGPSessionState objects, its
- * ConfigurationState and Events. All speakers share one rate limit, and nobody
- * waits for these writes.
+ * Performs all of a speaker's writes to the API server: ServiceL2Status, ServiceBGPStatus and BGPSessionState objects,
+ * its ConfigurationState, and Events. All speakers share one rate limit, and announcements never wait for these writes.
  */
 
 import type { Finding } from '../../../advice/finding.ts'
@@ -55,30 +54,35 @@ export type ReportsOptions = Readonly<{
   node: string
   links: Links
   excludeInterfaces: readonly NamePattern[]
-  /** Nodes with a live speaker. They share the rate of writes. */
+  /** Returns the nodes with a live speaker, which share the write rate limit. */
   ring(): ReadonlySet<string>
-  /** Whether this node is the one that reports that the Service (`namespace/name`) is announced by BGP. */
+  /**
+   * Returns whether this node reports the BGP announcement of the Service (`namespace/name`) on behalf of all nodes.
+   */
   reportsBgp(service: string): boolean
-  /** Another node that certainly sends the routes of the Service to a router; null if none is known. */
+  /** Returns another node that is known to send the Service's routes to a router, or null. */
   otherSender(service: string): string | null
   whySilent: SpeakerView['whySilent']
-  /** Resolves when the API server answers. Reports wait for that instead of trying to reach it. */
+  /** Resolves when the API server is reachable. Writes wait for this instead of retrying. */
   reachable(): Promise<void>
-  /** Resolves when everything is decided. To write it, and to make others read it, is less urgent. */
+  /**
+   * Resolves when all Services are planned. Status writes, and the watch events that they cause, have lower priority.
+   */
   decided(): Promise<void>
-  /** The sessions with routers. */
+  /** The current state of the BGP sessions. */
   peers: PeerReadings
-  /** The uid of a BGPPeer, if it is known. */
+  /** Returns the UID of a BGPPeer, if known. */
   uidOfPeer?(name: string): string | undefined
   clock: Clock
   log: Log
 }>
 
+/** Writes the speaker's status objects and Events to the API server. */
 export class Reports {
-  /** Gets the decisions of the speaker. */
+  /** Receives the speaker's plans and state changes. */
   readonly observer: SpeakerObserver
   readonly #writer: Writer
-  /** Does not wait for a turn, which may come minutes later: for what people wait for. */
+  /** Writer for Events that a user is waiting for. It bypasses the rate limit, whose next slot may be minutes away. */
   readonly #urgent: Writer
   readonly #stateWriter: StateWriter
   readonly #answers: ServiceStatuses<L2Answer>
@@ -109,7 +113,7 @@ export class Reports {
     const versions = new Versions()
     const owner = () => this.#owner
     const writerTo = (to: KubeApi) => {
-      const about = { component: 'speaker', nodeName: node, owner } as const // the owner is found later
+      const about = { component: 'speaker', nodeName: node, owner } as const // The owner Pod is looked up later.
       return new Writer(openSink({ api: to, versions, mayWrite: () => true, clock, ...about }), log, clock)
     }
     this.#writer = writerTo(paced(api, pace))
@@ -215,7 +219,7 @@ export class Reports {
     })
   }
 
-  /** Reads what was written before, and keeps it correct from now on. `owner` is the own Pod. */
+  /** Lists the existing status objects and starts reconciling them. `owner` is the speaker's Pod. */
   async begin(owner: Owner | null): Promise<void> {
     this.#owner = owner
     await this.#own.start({
@@ -234,22 +238,28 @@ export class Reports {
     this.#state.begin()
   }
 
-  /** Takes all that is wrong with this node, one finding of each code. Other parts name a `topic` of their own. */
+  /**
+   * Replaces the findings (at most one per code) of a topic in the ConfigurationState. The node checks use the default
+   * topic, and each other component has a separate one.
+   */
   found(findings: readonly Finding[], topic?: string, fields?: Fields): void {
     this.#state.found(findings, topic, fields)
   }
 
-  /** Takes the networks that this speaker tells of, and the strangers in them. */
+  /** Sets the networks that this speaker reports and the external hosts found in them. */
   surrounded(surrounding: Surrounding): void {
     this.#state.surrounded(surrounding)
   }
 
-  /** Takes the number of connections that still pass through this drained node; null if it is not drained, or not known. */
+  /**
+   * Sets the number of connections that still pass through this drained node; null if it is not drained or the number
+   * is unknown.
+   */
   setOpenConnections(count: number | null): void {
     this.#state.setOpenConnections(count)
   }
 
-  /** Takes the findings about closed paths to other speakers. Each new finding is an Event of this Node, too. */
+  /** Sets the findings about blocked gossip paths to other speakers, and emits a Node Event for each new one. */
   torn(findings: readonly Finding[]): void {
     const fresh = findings.filter(({ message }) => !this.#torn.some((told) => told.message === message))
     if (fresh.length === 0 && findings.length === this.#torn.length) return
@@ -261,23 +271,25 @@ export class Reports {
     }
   }
 
-  /** Writes an Event about an object, when there is time. */
+  /** Emits a Kubernetes Event, subject to the rate limit. */
   event(event: EventWrite): void {
     this.#writer.event(event)
   }
 
-  /** Only the speaker on the Node that the problem names writes this Event, once. */
+  /** Emits the `excludeLabelIgnored` Event once, and only on the Node that the problem names. */
   #tellOfLabels(problems: readonly Problem[], node: string): void {
     const problem = problems.find(({ code, object }) => code === 'excludeLabelIgnored' && object.name === node)
     if (problem && !this.#hasToldOfLabels) {
       const { object, message } = problem
-      // The kubelet's Events about a Node have its name as uid, and kubectl finds Events by that.
+      // The kubelet's Node Events use the node name as UID, and kubectl looks Events up by it.
       this.#writer.event({ object, uid: node, type: 'Normal', reason: 'excludeLabelIgnored', message })
     }
     this.#hasToldOfLabels = problem !== undefined
   }
 
-  /** Writes an Event about the session with a BGPPeer, and about Services whose first session it is. */
+  /**
+   * Emits the Events for a BGP session change: on the BGPPeer, and on the Services for which it is the first session.
+   */
   session(news: SessionNews): void {
     if (news.type === 'conflictsChanged') return
     this.#announcements.session(news.peer, news.type === 'up')
@@ -285,17 +297,17 @@ export class Reports {
     else if (news.type !== 'renamed') this.#sessions[news.type](news.peer, news.why)
   }
 
-  /** Call this when the other speakers, or what they tell, have changed. */
+  /** Must be called when the other speakers or their published metadata change. */
   othersChanged(): void {
     this.#announcements.othersChanged()
   }
 
-  /** Call this when a session with a router, or its setup, may have changed. */
+  /** Must be called when the state or configuration of a BGP session may have changed. */
   sessionsChanged(): void {
     this.#sessionStates.changed()
   }
 
-  /** Ends all writes. */
+  /** Stops all status writes and watches. */
   async stop(): Promise<void> {
     this.#announcements.close()
     this.#bgpUpdates.close()
@@ -312,7 +324,7 @@ export class Reports {
   }
 }
 
-/** Each write waits for its turn. */
+/** Wraps an API client so that each request waits for a rate limit slot. */
 function paced(api: KubeApi, pace: Pick<Pace, 'turn'>): KubeApi {
   return {
     async request(request) {
@@ -324,7 +336,9 @@ function paced(api: KubeApi, pace: Pick<Pace, 'turn'>): KubeApi {
   }
 }
 
-/** Computed again only for another list of links, since it is needed for each Service. */
+/**
+ * Returns a getter that recomputes `read` only when the list of links changes, because it is called for every Service.
+ */
 function ofLinks<T>(
   { links, excludeInterfaces }: ReportsOptions,
   read: (local: ReturnType<typeof localLinks>) => T,

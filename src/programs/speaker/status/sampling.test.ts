@@ -8,7 +8,7 @@ import { BGP_STATUS, type BgpAnswer } from './status-forms.ts'
 
 const TOR: BgpAnswer = { peers: ['tor'] }
 const SPINE: BgpAnswer = { peers: ['spine'] }
-/** With that many nodes, three Services on each are too many. */
+/** The number of nodes at which three Services per node exceed the limit on status objects. */
 const CROWD = Math.floor(MOST_REPORTS / 3) + 1
 
 function rig(size = CROWD) {
@@ -28,7 +28,7 @@ function rig(size = CROWD) {
   const plan = (answer: BgpAnswer | null, ...services: readonly string[]) => {
     for (const service of services) sampling.set(service, answer)
   }
-  /** Everything is written meanwhile. */
+  /** Marks all published statuses as written and returns them. */
   const said = () => {
     written = new Set(told.keys())
     return [...told].map((each) => each.join(' ')).toSorted()
@@ -36,7 +36,7 @@ function rig(size = CROWD) {
   return { clock, sampling, ours, plan, said, shrink: (to: number) => (ring = new Set([...ring].slice(0, to))) }
 }
 
-test('few Services, or few nodes: this node writes for all that it announces', () => {
+test('ServiceStatusSampler writes for all announced Services if there are few Services or few nodes', () => {
   const { plan, said } = rig()
   plan(TOR, 'a', 'b')
   assert.deepEqual(said(), ['a tor', 'b tor'])
@@ -47,13 +47,13 @@ test('few Services, or few nodes: this node writes for all that it announces', (
   assert.equal(small.said().length, 4)
 })
 
-test('many at once on many nodes: this node writes for its own only', () => {
+test('ServiceStatusSampler writes only for the Services that this node reports in a large cluster with many Services', () => {
   const { plan, said } = rig()
   plan(TOR, 'a', 'b', 'c', 'd')
   assert.deepEqual(said(), ['a tor'])
 })
 
-test('more and more on many nodes: what this node wrote stays for ten minutes', async () => {
+test('ServiceStatusSampler retains written statuses for ten minutes after sampling starts', async () => {
   const { clock, plan, said } = rig()
   plan(TOR, 'a', 'b')
   assert.deepEqual(said(), ['a tor', 'b tor'])
@@ -67,7 +67,7 @@ test('more and more on many nodes: what this node wrote stays for ten minutes', 
   assert.deepEqual(said(), ['a tor'])
 })
 
-test('a node that goes away is replaced at once, and when it is back, this node still writes for a while', async () => {
+test('ServiceStatusSampler takes over from a failed reporter immediately and retains the status after it returns', async () => {
   const { clock, ours, plan, said } = rig()
   plan(TOR, 'a', 'b', 'c')
   await clock.advance(KEEP_MS)
@@ -88,14 +88,14 @@ test('a node that goes away is replaced at once, and when it is back, this node 
   assert.deepEqual(said(), ['a tor'])
 })
 
-test('what is not announced any more is taken back at once, whoever should write', () => {
+test('ServiceStatusSampler removes the status of a withdrawn Service immediately, regardless of its reporter', () => {
   const { plan, said } = rig()
   plan(TOR, 'a', 'b', 'c')
   plan(null, 'a', 'b')
   assert.deepEqual(said(), ['c tor'])
 })
 
-test('they have to be half as many before this node writes for all again', async () => {
+test('ServiceStatusSampler stops sampling only when the total falls to half the limit', async () => {
   const { clock, plan, said, shrink } = rig()
   plan(TOR, 'a', 'b', 'c')
   await clock.advance(KEEP_MS)
@@ -108,7 +108,7 @@ test('they have to be half as many before this node writes for all again', async
   assert.deepEqual(said(), ['a tor', 'b tor', 'c tor'])
 })
 
-test('after the end nothing is waited for', () => {
+test('ServiceStatusSampler cancels its timers on close', () => {
   const { clock, plan, sampling, said } = rig()
   plan(TOR, 'a', 'b')
   said()
@@ -118,7 +118,7 @@ test('after the end nothing is waited for', () => {
   assert.equal(clock.waiting, 0)
 })
 
-test('the ring becomes small, and no Service is planned: this node writes for all again', () => {
+test('ServiceStatusSampler writes for all Services again when the memberlist shrinks, without a replan', () => {
   const { sampling, plan, said, shrink } = rig()
   plan(TOR, 'a', 'b', 'c')
   assert.deepEqual(said(), ['a tor'])

@@ -1,44 +1,49 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides for which Services this node writes a status object, if every node that announces a Service could write one.
- * As long as these would be few in the whole cluster, it is all of them. Otherwise one node writes for each Service.
+ * Limits the number of per-node status objects in the cluster. While the total is small, every node writes one for each
+ * Service that it announces. Above the limit, only one node writes for each Service.
  *
- * Nodes need not agree. Each one compares its own Services with its share of MOST_REPORTS, so that all those that write
- * for everything stay below it together.
+ * Nodes need not agree. Each compares its number of Services with its share of `MOST_REPORTS`, so that the nodes that
+ * write for all their Services together stay below the limit.
  */
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import { MOST_REPORTS } from '../../daemon/status-budget.ts'
 import { type StatusForm, Usual } from './status-forms.ts'
 
-/** What was written stays so long after another node has taken over, which may write it minutes later. */
+/**
+ * How long a status object is retained after another node becomes its reporter, because that node may write its object
+ * minutes later.
+ */
 export const KEEP_MS = 600_000
 
 export type SamplingOptions<Answer> = Readonly<{
   form: Pick<StatusForm<Answer>, 'same'>
   clock: Clock
-  /** Nodes with a live speaker. */
+  /** Returns the nodes with a live speaker. */
   ring(): ReadonlySet<string>
   /**
-   * The number of Services that this node announces, including those for which `set` is yet to be called. Without it, the
-   * limit is noticed midway through a bulk change, and all earlier Services are decided again in one turn.
+   * Returns the number of Services that this node announces, including those not yet passed to `set`. Without it, the
+   * limit is reached midway through a bulk change, and all earlier Services are re-evaluated in a single event loop
+   * iteration.
    */
   countServices?(): number
-  /** Whether this node is the one that writes for the Service, if only one does. */
+  /** Returns whether this node is the Service's designated reporter when sampling is active. */
   reports(service: string): boolean
-  /** Whether there is a status object of this node for the Service. */
+  /** Returns whether this node has a status object for the Service. */
   isWritten(service: string): boolean
-  /** Sets the content of the status object; null: this node writes none. */
+  /** Sets the content of this node's status object for the Service; null if it should have none. */
   tell(service: string, answer: Answer | null): void
 }>
 
+/** Decides for which Services this node writes a per-node status object. */
 export class Sampling<Answer> {
   readonly #options: SamplingOptions<Answer>
   readonly #usual: Usual<Answer>
-  /** What this node does, by Service. */
+  /** Status content of each Service that this node announces. */
   readonly #answers = new Map<string, Answer>()
-  /** Services for which this node writes. */
+  /** Services for which this node writes a status object. */
   readonly #told = new Set<string>()
-  /** Those of them for which another node should write, until their objects are removed. */
+  /** Expiry timers of the status objects that are retained although another node is now their reporter. */
   readonly #spare = new Map<string, Timer>()
   #areMany = false
 
@@ -47,16 +52,20 @@ export class Sampling<Answer> {
     this.#usual = new Usual(options.form)
   }
 
-  /** Call this whenever the Service was planned; null: this node does nothing for it. */
+  /** Updates the status content of a Service after it was planned; null if this node does not announce it. */
   set(service: string, answer: Answer | null): void {
     if (answer === null) this.#answers.delete(service)
     else this.#answers.set(service, this.#usual.share(answer))
     if (!this.review() || answer === null) this.#decide(service)
   }
 
-  /** Call this when the ring has another size. Returns whether that has decided all Services again. */
+  /**
+   * Turns sampling on or off, for example after the number of speakers has changed. Returns true if the mode changed
+   * and all Services were re-evaluated.
+   */
   review(): boolean {
-    const most = this.#areMany ? MOST_REPORTS / 2 : MOST_REPORTS // a node that restarts changes nothing
+    // Hysteresis, so that a node restart does not change the mode.
+    const most = this.#areMany ? MOST_REPORTS / 2 : MOST_REPORTS
     const services = this.#options.countServices?.() ?? this.#answers.size
     const areMany = services * this.#options.ring().size > most
     if (areMany === this.#areMany) return false

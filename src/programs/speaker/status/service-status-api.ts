@@ -15,11 +15,11 @@ export type StatusApiOptions = Readonly<{
   api: KubeApi
   namespace: string
   node: string
-  /** The own Pod, if it is known: the API server deletes the objects with it. */
+  /** Returns the speaker's Pod, if known. It owns the status objects, so they are garbage-collected with it. */
   owner(): Owner | null
 }>
 
-/** Requests for the objects of one form. */
+/** Creates the API client for one kind of Service status object (ServiceL2Status or ServiceBGPStatus). */
 export function openStatusApi<Answer>(
   form: StatusForm<Answer>,
   { api, namespace, node, owner }: StatusApiOptions,
@@ -61,7 +61,7 @@ export function openStatusApi<Answer>(
   }
 }
 
-/** Only name and labels are needed of the objects of other nodes. */
+/** Reduces another node's status object to its name, namespace and labels. */
 function bare(item: unknown, { group, version, kind }: Resource): KubeObject {
   const labels = Object.keys(fieldsOf(fieldAt(item, 'metadata', 'labels'))).map((key) => {
     return [key, textAt(item, 'metadata', 'labels', key)] as const

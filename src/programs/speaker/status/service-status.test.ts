@@ -12,36 +12,53 @@ const gone = (name: string): StatusStep<never> => ({ type: 'delete', name })
 const write = (name: string, answer: L2Answer): StatusStep<L2Answer> => ({ type: 'write', name, answer })
 
 const ROWS: [string, L2Answer | null, readonly ServiceStatus<L2Answer>[], readonly StatusStep<L2Answer>[]][] = [
-  ['answers, and nothing is there', ALL, [], [{ type: 'create' }]],
-  ['answers, and it is there', ALL, [mine('a')], []],
-  ['answers, and it is there without its status', ALL, [mine('a', null)], [write('a', ALL)]],
-  ['answers, and its interfaces are others', ETH, [mine('a')], [write('a', ETH)]],
-  ['answers, and its interfaces are open now', ALL, [mine('a', ETH)], [write('a', ALL)]],
-  ['answers, and the order of interfaces is another', ETH, [mine('a', { interfaces: ['eth1', 'eth0'] })], []],
-  ['answers, and there are two', ALL, [mine('b'), mine('a')], [gone('b')]],
-  ['answers, and one of two is complete', ALL, [mine('a', null), mine('b')], [gone('a')]],
-  ['answers, and another node’s is there', ALL, [yours('y')], [{ type: 'create' }, gone('y')]],
-  ['answers, and both are there', ALL, [yours('y'), mine('a')], [gone('y')]],
-  ['does not answer, and nothing is there', null, [], []],
-  ['does not answer, and its own are there', null, [mine('a'), mine('b', null)], [gone('a'), gone('b')]],
-  ['does not answer, and another node’s is there', null, [yours('y')], []],
-  ['does not answer, and both are there', null, [yours('y'), mine('a')], [gone('a')]],
+  ['creates the object if the node announces and none exists', ALL, [], [{ type: 'create' }]],
+  ['does nothing if the object is up to date', ALL, [mine('a')], []],
+  ['writes the status of an object that has none', ALL, [mine('a', null)], [write('a', ALL)]],
+  ['writes the status if the interfaces differ', ETH, [mine('a')], [write('a', ETH)]],
+  ['writes the status if the interface restriction was removed', ALL, [mine('a', ETH)], [write('a', ALL)]],
+  ['ignores the order of interfaces', ETH, [mine('a', { interfaces: ['eth1', 'eth0'] })], []],
+  ['deletes a duplicate object', ALL, [mine('b'), mine('a')], [gone('b')]],
+  ['keeps the duplicate that has a status', ALL, [mine('a', null), mine('b')], [gone('a')]],
+  ["replaces another node's object if this node announces", ALL, [yours('y')], [{ type: 'create' }, gone('y')]],
+  ["deletes another node's object if both nodes have one", ALL, [yours('y'), mine('a')], [gone('y')]],
+  ['does nothing if the node does not announce and no object exists', null, [], []],
+  [
+    "deletes all of the node's objects if it does not announce",
+    null,
+    [mine('a'), mine('b', null)],
+    [gone('a'), gone('b')],
+  ],
+  ["keeps another node's object if this node does not announce", null, [yours('y')], []],
+  ['deletes only the local object if this node does not announce', null, [yours('y'), mine('a')], [gone('a')]],
 ]
 for (const [name, answer, known, steps] of ROWS) {
-  test(`this node ${name}`, () => {
+  test(`diffServiceStatus ${name}`, () => {
     assert.deepEqual(decideStatus(answer, { form: L2_STATUS, node: 'me', known }), steps)
   })
 }
 
 const PEERS: BgpAnswer = { peers: ['tor-a', 'tor-b'] }
 const SAYS: [string, BgpAnswer, readonly StatusStep<BgpAnswer>[]][] = [
-  ['the same peers', PEERS, []],
-  ['one peer less', { peers: ['tor-a'] }, [{ type: 'write', name: 'a', answer: PEERS }]],
-  ['another peer', { peers: ['tor-a', 'tor-c'] }, [{ type: 'write', name: 'a', answer: PEERS }]],
-  ['peers that are not sorted', { peers: ['tor-b', 'tor-a'] }, [{ type: 'write', name: 'a', answer: PEERS }]],
+  ['keeps a ServiceBGPStatus with the expected peers', PEERS, []],
+  [
+    'rewrites a ServiceBGPStatus with a missing peer',
+    { peers: ['tor-a'] },
+    [{ type: 'write', name: 'a', answer: PEERS }],
+  ],
+  [
+    'rewrites a ServiceBGPStatus with a different peer',
+    { peers: ['tor-a', 'tor-c'] },
+    [{ type: 'write', name: 'a', answer: PEERS }],
+  ],
+  [
+    'rewrites a ServiceBGPStatus with unsorted peers',
+    { peers: ['tor-b', 'tor-a'] },
+    [{ type: 'write', name: 'a', answer: PEERS }],
+  ],
 ]
 for (const [name, status, steps] of SAYS) {
-  test(`routes go to two peers, and the object names ${name}`, () => {
+  test(`diffServiceStatus ${name}`, () => {
     const known = [{ name: 'a', node: 'me', status }]
     assert.deepEqual(decideStatus(PEERS, { form: BGP_STATUS, node: 'me', known }), steps)
   })
@@ -61,21 +78,21 @@ const objectOf = (labels: Readonly<Record<string, string>>, status?: unknown) =>
 const stored = (body: object): unknown => JSON.parse(JSON.stringify(body))
 
 for (const answer of [ALL, ETH]) {
-  test(`what is written is read again: interfaces ${answer.interfaces?.join(' and ') ?? 'all'}`, () => {
+  test(`parseServiceStatus round-trips a ServiceL2Status with interfaces ${answer.interfaces?.join(' and ') ?? 'all'}`, () => {
     const body = statusBody(L2_STATUS, 'shop/web', { node: 'me', answer })
     const expected = { service: 'shop/web', status: { name: 'x', node: 'me', status: answer } }
     assert.deepEqual(readStatus(L2_STATUS, objectOf(LABELS, stored(body))), expected)
   })
 }
 
-test('what is written is read again: peers', () => {
+test('parseServiceStatus round-trips the peers of a ServiceBGPStatus', () => {
   const body = statusBody(BGP_STATUS, 'shop/web', { node: 'me', answer: PEERS })
   assert.deepEqual(body, { node: 'me', serviceName: 'web', serviceNamespace: 'shop', peers: ['tor-a', 'tor-b'] })
   const expected = { service: 'shop/web', status: { name: 'x', node: 'me', status: PEERS } }
   assert.deepEqual(readStatus(BGP_STATUS, objectOf(LABELS, stored(body))), expected)
 })
 
-test('one without its status is incomplete', () => {
+test('parseServiceStatus returns a null status for an object whose status is missing or empty', () => {
   for (const form of [L2_STATUS, BGP_STATUS]) {
     assert.equal(readStatus<unknown>(form, objectOf(LABELS))?.status.status, null)
     assert.equal(readStatus<unknown>(form, objectOf(LABELS, {}))?.status.status, null)
@@ -83,13 +100,13 @@ test('one without its status is incomplete', () => {
 })
 
 for (const label of Object.keys(LABELS)) {
-  test(`one without the label ${label} is nobody’s`, () => {
+  test(`parseServiceStatus ignores an object without the label ${label}`, () => {
     const rest = Object.fromEntries(Object.entries(LABELS).filter(([key]) => key !== label))
     assert.equal(readStatus(L2_STATUS, objectOf(rest)), null)
   })
 }
 
-test('what is no name is like none of ours', () => {
+test('parseServiceStatus reads malformed interface and peer names as empty strings', () => {
   const odd: unknown = JSON.parse('[{"name":{"toString":null}},{},null,7]')
   const l2 = readStatus(L2_STATUS, objectOf(LABELS, { node: 'me', interfaces: odd }))
   assert.deepEqual(l2?.status.status, { interfaces: ['', '', '', ''] })

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What ServiceL2Status and ServiceBGPStatus (metallb-crds) have in common. By these objects a node tells what it does
- * for a Service. They are found by three labels, and their status is written after they were created. Pure;
- * service-statuses.ts carries it out.
+ * Logic shared by ServiceL2Status and ServiceBGPStatus (see metallb-crds), the objects through which a node reports how
+ * it announces a Service. They are identified by three labels, and their status is written after their creation.
+ * Performs no I/O; service-status-reconciler.ts applies the computed actions.
  */
 import type { KubeObject } from '../../../lib/object.ts'
 import { type Fields, fieldsOf } from '../../../lib/unchecked.ts'
@@ -12,15 +12,16 @@ export const NODE_LABEL = 'metallb.io/node'
 export const SERVICE_LABEL = 'metallb.io/service-name'
 export const NAMESPACE_LABEL = 'metallb.io/service-namespace'
 
-/** An existing object. `status` is null if it is not written yet. */
+/** An existing ServiceL2Status or ServiceBGPStatus. `status` is null if it has not been written yet. */
 export type ServiceStatus<Answer> = Readonly<{ name: string; node: string; status: Answer | null }>
 
+/** An API call that reconciles a ServiceL2Status or ServiceBGPStatus. */
 export type StatusStep<Answer> =
   | Readonly<{ type: 'create' }>
   | Readonly<{ type: 'write'; name: string; answer: Answer }>
   | Readonly<{ type: 'delete'; name: string }>
 
-/** What is known about one Service: the name of this node, and objects of any node. */
+/** Input for reconciling one Service's status objects: the name of this node and the known objects of all nodes. */
 export type Situation<Answer> = Readonly<{
   form: Pick<StatusForm<Answer>, 'same'>
   node: string
@@ -28,9 +29,9 @@ export type Situation<Answer> = Readonly<{
 }>
 
 /**
- * The steps, in order, to have one object with this answer, or none if it is null. A node with an answer removes the
- * known objects of other nodes and duplicates of its own. A node without one removes only its own, so that two nodes
- * that disagree for a moment do not fight.
+ * Returns the ordered actions that leave exactly one status object with this content, or none if `content` is null. An
+ * announcing node deletes its duplicates and the known objects of other nodes. A node that does not announce deletes
+ * only its own objects, so that two nodes that briefly disagree do not fight.
  */
 export function decideStatus<Answer>(
   answer: Answer | null,
@@ -48,7 +49,10 @@ export function decideStatus<Answer>(
   return [...steps, ...[...doubles, ...others].map(remove)]
 }
 
-/** The Service (`namespace/name`) and the object's status; null without its labels, as no speaker made it then. */
+/**
+ * Parses a status object into its Service key (`namespace/name`) and status. Returns null if its identifying labels are
+ * missing, because then no speaker created it.
+ */
 export function readStatus<Answer>(
   form: Pick<StatusForm<Answer>, 'read'>,
   object: KubeObject,
@@ -61,7 +65,7 @@ export function readStatus<Answer>(
   return { service: `${namespace}/${service}`, status: { name, node, status } }
 }
 
-/** The content of the status subresource. */
+/** Builds the body of a Service status object's status subresource. */
 export function statusBody<Answer>(
   form: Pick<StatusForm<Answer>, 'fields'>,
   service: string,
@@ -75,7 +79,7 @@ function remove({ name }: ServiceStatus<unknown>): StatusStep<never> {
   return { type: 'delete', name }
 }
 
-/** Complete objects first, then by name, so that every look keeps the same object. */
+/** Orders objects with a status first and then by name, so that every reconcile keeps the same object. */
 function bestFirst(a: ServiceStatus<unknown>, b: ServiceStatus<unknown>): number {
   return Number(b.status !== null) - Number(a.status !== null) || (a.name < b.name ? -1 : 1)
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the status objects of one form correct for this node's Services, at a limited rate. Announcements never wait
- * for it, and only the latest state is written.
+ * Reconciles the ServiceL2Status or ServiceBGPStatus objects of this node's Services under a rate limit. Announcements
+ * never wait for it, and only the latest state is written.
  *
- * A node watches only its own objects: with a thousand nodes and ten thousand Services, nobody should hold all of them.
- * If there must be only one object for each Service, this node looks for those of other nodes when it begins to answer:
- * by one list for all Services of that moment, or by one for each if they are few.
+ * A node watches only its own objects, because with a thousand nodes and ten thousand Services no speaker should cache
+ * all of them. For a kind with only one object per Service, the node lists other nodes' objects when it starts
+ * announcing: with one request for all Services taken over at that time, or one per Service if there are few.
  */
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import { Fault } from '../../../lib/fault.ts'
@@ -16,14 +16,14 @@ import type { Pace } from './pace.ts'
 import { decideStatus, readStatus, type ServiceStatus, type StatusStep } from './service-status.ts'
 import { type StatusForm, Usual } from './status-forms.ts'
 
-/** The requests to the API server. All of them throw KubeFault. */
+/** API client for one kind of Service status object. All methods throw KubeError on failure. */
 export interface ServiceStatusApi<Answer> {
-  /** Returns the name of the new object, which has no status yet. */
+  /** Creates a status object for the Service, without a status, and returns its generated name. */
   create(service: string): Promise<string>
-  /** Returns false if the object does not exist any more. */
+  /** Writes the status of an object. Returns false if the object no longer exists. */
   write(service: string, name: string, answer: Answer): Promise<boolean>
   delete(name: string): Promise<void>
-  /** Objects of other nodes: for one Service, or for all if it is null. */
+  /** Lists the status objects of other nodes for one Service, or for all Services if `service` is null. */
   others(service: string | null): Promise<readonly KubeObject[]>
 }
 
@@ -34,27 +34,31 @@ export type ServiceStatusesOptions<Answer> = Readonly<{
   pace: Pick<Pace, 'turn'>
   clock: Clock
   log: Log
-  /** This node has begun to announce a Service, and no earlier process on this node did. */
+  /** Called when this node starts announcing a Service that no earlier process on this node announced. */
   onBegin(service: string): void
 }>
 
 const WORKERS = 8
-/** Enough to create an object and write its status. A Service that keeps changing must not occupy a worker for ever. */
+/**
+ * Maximum number of API calls per sync of a Service: enough to create an object and write its status. A flapping
+ * Service must not occupy a worker indefinitely.
+ */
 const MAX_STEPS_PER_TURN = 2
-/** The same fault of many Services is logged once in this time. */
+/** Minimum interval between log lines about failed writes, across all Services. */
 const SAY_AGAIN_MS = 60_000
-/** Services that this node took over within this time are looked up together. */
+/** Debounce delay for listing other nodes' objects, so that Services taken over together share one lookup. */
 const LOOK_MS = 2000
-/** For more Services than this, one list of all objects is requested. */
+/** Maximum number of Services that are looked up individually. Above it, all objects are listed at once. */
 const FEW = 4
 
+/** Creates, updates and deletes this node's ServiceL2Status or ServiceBGPStatus objects. */
 export class ServiceStatuses<Answer> {
   readonly #options: ServiceStatusesOptions<Answer>
   readonly #wanted = new Map<string, Answer>()
-  /** By Service. */
+  /** Known status objects by Service key. */
   readonly #known = new Map<string, readonly ServiceStatus<Answer>[]>()
   readonly #queue: WorkQueue
-  /** Services for which objects of other nodes are still to be looked up. */
+  /** Services for which the objects of other nodes still have to be listed. */
   readonly #unsure = new Set<string>()
   readonly #looking: WorkQueue
   readonly #usual: Usual<Answer>
@@ -72,7 +76,10 @@ export class ServiceStatuses<Answer> {
     this.#looking = new WorkQueue({ ...common, name: `others’ ${kind}`, workers: 1, work: () => this.#look() })
   }
 
-  /** Returns true if the event is about such an object. Objects of other nodes are ignored. */
+  /**
+   * Handles a watch event and returns whether it concerns this kind of status object. Objects of other nodes are
+   * ignored.
+   */
   take({ type, object }: ObjectEvent): boolean {
     if (object.kind !== this.#options.form.resource.kind) return false
     this.#take(object, type === 'applied')
@@ -80,21 +87,23 @@ export class ServiceStatuses<Answer> {
   }
 
   /**
-   * The existing objects were read; nothing is written before. A Service that was not `set` by now is not wanted, and
-   * what an earlier process of this node left for it is deleted.
+   * Starts reconciling. Must be called after the existing objects have been listed. Objects that a previous process
+   * left for Services not yet passed to `set` are deleted.
    */
   begin(): void {
     this.#started = true
     for (const service of new Set([...this.#wanted.keys(), ...this.#known.keys()])) this.#queue.add(service)
   }
 
-  /** Sets what this node announces for the Service, or null. */
+  /** Sets the desired status content for a Service, or null if this node does not announce it. */
   set(service: string, answer: Answer | null): void {
     if (answer === null) {
       this.#unsure.delete(service)
-      if (!this.#wanted.delete(service) && !this.#known.has(service)) return // most Services on most nodes
+      // This is the common case for most Services on most nodes.
+      if (!this.#wanted.delete(service) && !this.#known.has(service)) return
       for (const { name, node } of this.#known.get(service) ?? []) {
-        if (node !== this.#options.node) this.#forget(service, name) // another node's object, which is not watched here
+        // Another node's object is not watched, so it may be stale.
+        if (node !== this.#options.node) this.#forget(service, name)
       }
     } else {
       if (this.#options.form.isOnlyOne && !this.#wanted.has(service)) this.#lookSoon(service)
@@ -103,19 +112,19 @@ export class ServiceStatuses<Answer> {
     if (this.#started) this.#queue.add(service)
   }
 
-  /** Whether this node has an object for the Service, right or wrong. */
+  /** Returns whether this node has a status object for the Service, even an outdated one. */
   has(service: string): boolean {
     return this.#known.get(service)?.some(({ node }) => node === this.#options.node) === true
   }
 
-  /** Ends all writes. */
+  /** Stops all status writes and lookups. */
   close(): void {
     this.#lookTimer?.cancel()
     this.#looking.close()
     this.#queue.close()
   }
 
-  /** Resolves when everything that is known to be wrong is corrected. */
+  /** Resolves when no lookup or status write is queued or running. */
   async settled(): Promise<void> {
     await this.#looking.idle()
     await this.#queue.idle()
@@ -148,7 +157,7 @@ export class ServiceStatuses<Answer> {
     for (const service of services) this.#unsure.delete(service)
   }
 
-  /** Takes an object of another node, which must go if this node announces the Service. */
+  /** Records another node's object, which must be deleted if this node announces the Service. */
   #found(object: KubeObject): void {
     const read = readStatus(this.#options.form, object)
     if (!read || read.status.node === this.#options.node || !this.#wanted.has(read.service)) return
@@ -161,7 +170,7 @@ export class ServiceStatuses<Answer> {
     for (let steps = 0; this.#next(service); steps++) {
       if (steps === MAX_STEPS_PER_TURN) return this.#queue.add(service)
       await pace.turn()
-      const step = this.#next(service) // the right step may have changed during the wait
+      const step = this.#next(service) // Recompute, because the state may have changed during the wait.
       if (!step) break
       try {
         await this.#carryOut(service, step)
@@ -200,14 +209,14 @@ export class ServiceStatuses<Answer> {
     const { service, status } = read
     if (present && status.node !== this.#options.node) return
     const before = this.#known.get(service)?.find(({ name }) => name === status.name)
-    // The event of its creation, which arrives after we wrote its status.
+    // Ignore the creation event, which can arrive after the status was written.
     if (present && before?.status && !status.status) return
     if (present) this.#learn(service, { ...status, status: status.status && this.#usual.share(status.status) })
     else this.#forget(service, status.name)
     if (this.#started) this.#queue.add(service)
   }
 
-  /** The event of a deleted object may lack its labels. */
+  /** Handles an object without labels, as the watch event for a deletion may deliver. */
   #takeBare(name: string, present: boolean): void {
     if (present) return
     for (const [service, statuses] of this.#known) {

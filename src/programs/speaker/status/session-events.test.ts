@@ -25,7 +25,7 @@ function rig() {
   return { clock, events, written, take, uids }
 }
 
-test('a session that lacks something has a Warning beside its event, also if it comes back with less', async () => {
+test('BgpSessionEventRecorder adds a Warning for a limited session, even if it was already reported as up', async () => {
   const { clock, events, written } = rig()
   events.up('tor')
   events.up('tor', 'the session lacks IPv6')
@@ -35,7 +35,7 @@ test('a session that lacks something has a Warning beside its event, also if it 
   assert.equal(written.at(-1)?.message, 'node "n" has a BGP session with peer "tor", but the session lacks IPv6')
 })
 
-test('a session that comes up, and one that goes down, are events on the BGPPeer', () => {
+test('BgpSessionEventRecorder emits Events on the BGPPeer when a session comes up and goes down', () => {
   const { events, written } = rig()
   events.up('tor')
   events.down('tor', 'the hold time is over')
@@ -58,20 +58,20 @@ test('a session that comes up, and one that goes down, are events on the BGPPeer
   )
 })
 
-test('that there can be no session is an event, too', () => {
+test('BgpSessionEventRecorder emits BGPSessionDown if the configuration allows no session', () => {
   const { events, take } = rig()
   events.impossible('tor', 'passive is true')
   assert.deepEqual(take(), ['tor Down passive is true'])
 })
 
-/** Failed attempts, with their times in seconds, and the expected Events, with theirs. */
+/** Cases of failed attempts: the timeline and the expected Events, with times in seconds. */
 const ATTEMPTS: [
   name: string,
   happens: readonly [number, 'up' | 'down' | 'failed', string][],
   said: readonly string[],
 ][] = [
   [
-    'and comes up on the second attempt',
+    'ignores a failure if the second attempt succeeds',
     [
       [0, 'failed', 'refused'],
       [5, 'up', ''],
@@ -79,7 +79,7 @@ const ATTEMPTS: [
     ['5 Up'],
   ],
   [
-    'for one cause',
+    'reports a repeated failure cause once',
     [
       [0, 'failed', 'refused'],
       [7, 'failed', 'refused'],
@@ -88,12 +88,12 @@ const ATTEMPTS: [
     ['10 Down refused'],
   ],
   [
-    'for two causes in turn',
+    'reports each of two alternating failure causes once',
     Array.from({ length: 20 }, (_, turn) => [turn * 10, 'failed', turn % 2 === 0 ? 'refused' : 'bad AS']),
     ['10 Down refused', '70 Down bad AS'],
   ],
   [
-    'after it was up, for another cause than that of its end',
+    'reports a failure cause that differs from the reason why the session went down',
     [
       [0, 'up', ''],
       [100, 'down', 'closed'],
@@ -103,7 +103,7 @@ const ATTEMPTS: [
     ['0 Up', '100 Down closed', '160 Down no answer'],
   ],
   [
-    'comes up, and fails for the same cause again',
+    'reports the same failure cause again after the session was up',
     [
       [0, 'failed', 'refused'],
       [100, 'up', ''],
@@ -114,7 +114,7 @@ const ATTEMPTS: [
   ],
 ]
 for (const [name, happens, said] of ATTEMPTS) {
-  test(`a session that fails ${name}`, async () => {
+  test(`BgpSessionEventRecorder ${name}`, async () => {
     const { clock, events, take } = rig()
     const heard: string[] = []
     const listen = () => heard.push(...take().map((one) => one.replace('tor', String(clock.monotonicMs() / SECOND))))
@@ -129,11 +129,11 @@ for (const [name, happens, said] of ATTEMPTS) {
   })
 }
 
-/** Changes of the session, with their times in seconds, and the expected Events, with theirs. */
+/** Cases of session transitions: the timeline and the expected Events, with times in seconds. */
 const STORIES: [name: string, happens: readonly [number, 'up' | 'down'][], said: readonly string[]][] = [
-  ['up for good', [[0, 'up']], ['0 Up']],
+  ['reports a stable session once', [[0, 'up']], ['0 Up']],
   [
-    'up, and told so twice',
+    'ignores a duplicate up notification',
     [
       [0, 'up'],
       [90, 'up'],
@@ -141,7 +141,7 @@ const STORIES: [name: string, happens: readonly [number, 'up' | 'down'][], said:
     ['0 Up'],
   ],
   [
-    'down and up again soon',
+    'reports a single short flap',
     [
       [0, 'up'],
       [100, 'down'],
@@ -150,7 +150,7 @@ const STORIES: [name: string, happens: readonly [number, 'up' | 'down'][], said:
     ['0 Up', '100 Down', '105 Up'],
   ],
   [
-    'down, up, down, up within a minute',
+    'suppresses a second flap within a minute',
     [
       [0, 'up'],
       [100, 'down'],
@@ -161,7 +161,7 @@ const STORIES: [name: string, happens: readonly [number, 'up' | 'down'][], said:
     ['0 Up', '100 Down', '105 Up'],
   ],
   [
-    'down for good after such',
+    'reports a session that stays down after flapping when the minute ends',
     [
       [0, 'up'],
       [100, 'down'],
@@ -171,7 +171,7 @@ const STORIES: [name: string, happens: readonly [number, 'up' | 'down'][], said:
     ['0 Up', '100 Down', '105 Up', '160 Down'],
   ],
   [
-    'up for good after such',
+    'reports a session that stays up after flapping when the minute ends',
     [
       [0, 'up'],
       [10, 'down'],
@@ -180,7 +180,7 @@ const STORIES: [name: string, happens: readonly [number, 'up' | 'down'][], said:
     ['0 Up', '10 Down', '60 Up'],
   ],
   [
-    'down again when the minute is just over',
+    'reports a second outage exactly one minute after the first',
     [
       [0, 'up'],
       [10, 'down'],
@@ -191,7 +191,7 @@ const STORIES: [name: string, happens: readonly [number, 'up' | 'down'][], said:
   ],
 ]
 for (const [name, happens, said] of STORIES) {
-  test(`a session that is ${name}`, async () => {
+  test(`BgpSessionEventRecorder ${name}`, async () => {
     const { clock, events, take } = rig()
     const heard: string[] = []
     const listen = () => heard.push(...take().map((one) => `${clock.monotonicMs() / SECOND} ${one.split(' ')[1]}`))
@@ -206,7 +206,7 @@ for (const [name, happens, said] of STORIES) {
   })
 }
 
-test('of a session that stays down, why it last went down is told', async () => {
+test('BgpSessionEventRecorder emits no further Event for a session that flaps within the minute and stays down', async () => {
   const { clock, events, take } = rig()
   events.up('tor')
   events.down('tor', 'first')
@@ -221,7 +221,7 @@ test('of a session that stays down, why it last went down is told', async () => 
   assert.deepEqual(take(), [])
 })
 
-test('a thousand flaps in ten minutes are at most one event a minute and reason, for each peer', async () => {
+test('BgpSessionEventRecorder limits 1,000 flaps in ten minutes to one Event per minute, peer and reason', async () => {
   const { clock, events, take } = rig()
   const counts: number[] = []
   for (let minute = 0; minute < 10; minute++) {
@@ -239,7 +239,7 @@ test('a thousand flaps in ten minutes are at most one event a minute and reason,
   assert.ok(Math.min(...counts) > 0, counts.join())
 })
 
-test('a BGPPeer that was deleted and made again within the minute is another one, of which all is said', async () => {
+test('BgpSessionEventRecorder resets the rate limit for a BGPPeer that is recreated with a new UID', async () => {
   const { clock, events, written, take, uids } = rig()
   events.up('tor')
   uids.delete('tor')
@@ -254,7 +254,7 @@ test('a BGPPeer that was deleted and made again within the minute is another one
   )
 })
 
-test('closed, it says no more', async () => {
+test('BgpSessionEventRecorder emits no pending Event after close', async () => {
   const { clock, events, take } = rig()
   events.up('tor')
   events.down('tor', 'why')

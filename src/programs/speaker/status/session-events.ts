@@ -1,27 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes Events on BGPPeers: a session came up, a session that was up is down, or a session does not come up. There is at
- * most one a minute for each peer and reason, however often the session changes. After the minute the current state is
- * reported, unless it was the last one reported. Of a session that does not come up, each cause is reported once.
+ * Emits Kubernetes Events on BGPPeers when a session comes up, goes down or fails to establish. Events are rate-limited
+ * to one per minute for each peer and reason, however often the session flaps. After that minute the current state is
+ * reported unless it equals the last reported one. Each cause of a failure to establish is reported once.
  */
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { EventWrite } from '../../../lib/object.ts'
 
 export const SAY_EVERY_MS = 60_000
-/** The first attempts may fail while both sides start. */
+/**
+ * Time for which a session may be down before that is reported, because the first attempts can fail while both sides
+ * start.
+ */
 export const PATIENCE_MS = 10_000
 
 export type SessionEventsOptions = Readonly<{
   clock: Clock
-  /** Namespace whose metallb.io objects count. */
+  /** Namespace of the BGPPeers. */
   namespace: string
   node: string
   event(event: EventWrite): void
-  /** The uid of the BGPPeer, if it is known: without it `kubectl describe` does not show the Event. */
+  /** Returns the UID of a BGPPeer, if known. `kubectl describe` does not show Events without it. */
   uidOf?(peer: string): string | undefined
 }>
 
-/** The current state, as an Event that is due from `fromMs` on. `cause` is set if the session was not up. */
+/** A session's current state as an Event that is due from `fromMs`. `cause` is set for a failed connection attempt. */
 type News = Readonly<
   { state: 'up' | 'down'; cause?: string; warning?: string | undefined; fromMs?: number } & Pick<
     EventWrite,
@@ -29,20 +32,21 @@ type News = Readonly<
   >
 >
 type Known = {
-  /** The last known uid of the BGPPeer. Another uid means another BGPPeer of this name. */
+  /** The last known UID of the BGPPeer. A different UID means that the BGPPeer was recreated. */
   uid: string | undefined
   now: News
-  /** The state that was reported last. */
+  /** The last reported state. */
   told: News['state'] | null
-  /** The warning that was reported with it. */
+  /** The warning that accompanied the last reported state. */
   warning?: string | undefined
-  /** Causes that were reported since the session was last up, and when the first attempt failed. */
+  /** The failure causes reported since the session was last up. */
   readonly causes: Set<string>
   failingMs: number | null
-  /** When each state was reported last. */
+  /** The time at which each state was last reported. */
   readonly saidMs: Record<News['state'], number>
 }
 
+/** Emits rate-limited BGPSessionUp and BGPSessionDown Events on BGPPeers. */
 export class SessionEvents {
   readonly #options: SessionEventsOptions
   readonly #peers = new Map<string, Known>()
@@ -52,19 +56,22 @@ export class SessionEvents {
     this.#options = options
   }
 
-  /** The session with the BGPPeer is Established. `warning` says what it lacks, and becomes a second Event. */
+  /**
+   * Records that the session with the BGPPeer is Established. `warning` describes its limitations and becomes a second
+   * Event.
+   */
   up(peer: string, warning?: string): void {
     const message = `node "${this.#options.node}" has a BGP session with peer "${peer}"`
     this.#is(peer, { state: 'up', warning, type: 'Normal', reason: 'BGPSessionUp', message })
   }
 
-  /** The session was Established, and is not any more. */
+  /** Records that an established session went down. */
   down(peer: string, why: string): void {
     const message = `node "${this.#options.node}" has lost its BGP session with peer "${peer}": ${why}`
     this.#is(peer, { state: 'down', type: 'Warning', reason: 'BGPSessionDown', message })
   }
 
-  /** An attempt has failed. */
+  /** Records a failed connection attempt. */
   failed(peer: string, why: string): void {
     const known = this.#peers.get(peer)
     const fromMs = (known?.failingMs ?? this.#options.clock.monotonicMs()) + PATIENCE_MS
@@ -72,13 +79,13 @@ export class SessionEvents {
     this.#is(peer, { state: 'down', cause: why, fromMs, type: 'Warning', reason: 'BGPSessionDown', message })
   }
 
-  /** No session is possible with the present configuration. */
+  /** Records that the current configuration allows no session with the BGPPeer. */
   impossible(peer: string, why: string): void {
     const message = `node "${this.#options.node}" can have no BGP session with peer "${peer}": ${why}`
     this.#is(peer, { state: 'down', type: 'Warning', reason: 'BGPSessionDown', message })
   }
 
-  /** Writes no more Events. */
+  /** Stops emitting Events. */
   close(): void {
     this.#timer?.cancel()
     this.#peers.clear()
@@ -113,7 +120,8 @@ export class SessionEvents {
       const { now, saidMs, causes } = known
       const isQuiet =
         dueMs(known) === Number.POSITIVE_INFINITY && Math.max(saidMs.up, saidMs.down) + SAY_EVERY_MS <= nowMs
-      if (isQuiet && now.state === 'down' && uidOf?.(name) === undefined) this.#peers.delete(name) // the BGPPeer is gone
+      // The BGPPeer was deleted.
+      if (isQuiet && now.state === 'down' && uidOf?.(name) === undefined) this.#peers.delete(name)
       if (dueMs(known) > nowMs) continue
       const { state, cause, warning, fromMs: _, ...said } = now
       saidMs[state] = nowMs
@@ -129,7 +137,7 @@ export class SessionEvents {
     this.#wait()
   }
 
-  /** Sets one timer for all peers, to the earliest time. */
+  /** Sets a single timer for the earliest due Event of any peer. */
   #wait(): void {
     const { clock } = this.#options
     this.#timer?.cancel()
@@ -140,7 +148,7 @@ export class SessionEvents {
   }
 }
 
-/** When an Event about the peer is due, by the monotonic clock; never, if its state was reported. */
+/** Returns the monotonic time at which the peer's next Event is due, or infinity if its state has been reported. */
 function dueMs({ now, told, warning, causes, saidMs }: Known): number {
   const { state, cause, fromMs = Number.NEGATIVE_INFINITY } = now
   const isTold = cause === undefined ? state === told && now.warning === warning : causes.has(cause)

@@ -17,15 +17,18 @@ const PEER_LABEL = 'metallb.io/peer'
 export type SessionStateApiOptions = Readonly<{
   api: KubeApi
   namespace: string
-  /** Gets the versions of our writes, so that older events are ignored. */
+  /** Records the resourceVersions of the speaker's writes, so that older watch events are ignored. */
   versions: Pick<Versions, 'wrote'>
-  /** The own Pod, if it is known: the API server deletes the objects with it. */
+  /** Returns the speaker's Pod, if known. It owns the objects, so they are garbage-collected with it. */
   owner(): Owner | null
-  /** The caller has waited for the first request of a write. Each further one waits for a turn of its own. */
+  /**
+   * The write rate limiter. The caller has already waited for the first request of a write, and each further request
+   * waits for another slot.
+   */
   pace: Pick<Pace, 'turn'>
 }>
 
-/** Requests for the BGPSessionStates of this node. */
+/** Creates the API client for this node's BGPSessionState objects. */
 export function openSessionStateApi(options: SessionStateApiOptions): SessionStateApi {
   const { api, namespace, versions, owner, pace } = options
   const { group, version, kind } = BGP_SESSION_STATES
@@ -38,7 +41,7 @@ export function openSessionStateApi(options: SessionStateApiOptions): SessionSta
   }
   const patch = async (name: string, status: SessionState) => {
     const path = pathOf(BGP_SESSION_STATES, { namespace, name, subresource: 'status' })
-    // A merge patch keeps a field that it does not mention, and removes one that is null.
+    // A merge patch keeps omitted fields and removes fields that are null.
     const body = { status: { omittedCapabilities: null, ...status } }
     const answer = await api.request({ method: 'PATCH', path, contentType: MERGE_PATCH, body })
     versions.wrote(keyOf(kind, namespace, name), textAt(answer, 'metadata', 'resourceVersion'))
@@ -57,13 +60,13 @@ export function openSessionStateApi(options: SessionStateApiOptions): SessionSta
   }
 }
 
-/** The speakers of a router all need the same OPEN, so a few of them tell enough. */
+/** All speakers need the same OPEN for a given router, so a few objects are sufficient. */
 const SOME = { limit: '20' }
 const ASKING_MS = 5000
 
 /**
- * Whether a BGPSessionState says that this router has a session whose OPEN had no capabilities: that of another node, or
- * that of the previous process on this one. False if the API server does not answer.
+ * Returns whether a BGPSessionState shows that this router accepted an OPEN without capabilities, from another node or
+ * from the previous process on this node. Returns false if the API request fails.
  */
 export async function tookBareOpen(
   peer: Peer,

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The content of a BGPSessionState: one for each node and BGPPeer, with the fields and words of the kind of this name in
- * frr-k8s. `bgpPeer`, `message` and the timers are ours. Pure; session-states.ts writes them.
+ * Computes the content of the BGPSessionState objects, one per node and BGPPeer. Fields and values match frr-k8s's kind
+ * of the same name; `bgpPeer`, `message` and the timers are extensions. Performs no I/O; session-state-reconciler.ts
+ * writes the objects.
  */
 import { createHash } from 'node:crypto'
 import type { BfdView } from '../../../bfd/sessions.ts'
@@ -14,18 +15,22 @@ import { listAt, textAt } from '../../../lib/unchecked.ts'
 import type { Peer } from '../../../model/peer.ts'
 import { type PeerReadings, perBgpPeer } from '../routers/peers-readings.ts'
 
-/** Durations such as `90s`, or '' for what does not apply. fleet/withdrawal.ts checks them for strict GlobalServices. */
+/**
+ * Empty timer fields. Timers are durations such as `90s`, or '' if not applicable. The fleet controller checks them for
+ * strict GlobalServices.
+ */
 const NO_TIMERS = { holdTime: '', bfdDetectionTime: '', gracefulRestartTime: '' }
 const TIMERS = ['holdTime', 'bfdDetectionTime', 'gracefulRestartTime'] as const
 const FIELDS = ['node', 'peer', 'vrf', 'bgpStatus', 'bfdStatus', 'bgpPeer', 'message', ...TIMERS] as const
 
+/** The status of a BGPSessionState object. */
 export type SessionState = Readonly<
   Record<(typeof FIELDS)[number], string> & { omittedCapabilities?: readonly string[] }
 >
 
 const LONGEST_NAME = 240
 
-/** The states of all sessions of this node, by the names of their objects. */
+/** Builds the BGPSessionState status of each of this node's sessions, keyed by object name. */
 export function sessionStates({
   node,
   peers,
@@ -37,7 +42,7 @@ export function sessionStates({
   const states = new Map<string, SessionState>()
   for (const view of perBgpPeer(peers())) {
     const peer = configured(view.name)
-    if (!peer) continue // its last connection is about to end
+    if (!peer) continue // The BGPPeer was deleted and its connection is closing.
     const isUp = watched.get(view.name)?.state === 'Up'
     const omittedCapabilities = view.session.state === 'Established' ? toCapabilityIds(view.session.leftOut) : []
     const state = {
@@ -56,7 +61,7 @@ export function sessionStates({
   return states
 }
 
-/** Reads the status of an existing object; null if it has none. */
+/** Parses the status of an existing BGPSessionState. Returns null if it has none. */
 export function readSessionState(status: unknown): SessionState | null {
   const texts = FIELDS.map((field) => [field, textAt(status, field)] as const)
   const state = { node: '', peer: '', vrf: '', bgpStatus: '', bfdStatus: '', bgpPeer: '', message: '' }
@@ -70,15 +75,18 @@ export function readSessionState(status: unknown): SessionState | null {
   }
 }
 
-/** Returns the negotiated timers that decide how long the router keeps our routes after this speaker falls silent. */
+/**
+ * Returns the negotiated timers that determine how long the router keeps this node's routes after the speaker stops
+ * responding.
+ */
 function readTimers({ session }: PeerView, bfd: BfdView | undefined): typeof NO_TIMERS {
   if (session.state !== 'Established' || session.holdMs === null) return NO_TIMERS
   const [ours, theirs] = [session.sent, session.received].map((open) =>
     open?.capabilities.find((capability) => capability.type === 'gracefulRestart'),
   )
-  // RFC 5880 §6.8.4: the router waits for our multiplier times the interval at which we have agreed to send.
+  // RFC 5880 §6.8.4: the router's detection time is the local multiplier times the agreed local transmit interval.
   const detectionMs = bfd?.state === 'Up' ? Math.ceil(bfd.timers.detectMult * bfd.intervalMs) : 0
-  // RFC 4724 §4.2: a router with the capability keeps the routes of the families that our capability lists.
+  // RFC 4724 §4.2: a router with the capability retains the routes of the families listed in the local capability.
   const restartSeconds = theirs && ours && ours.families.length > 0 ? ours.restartSeconds : 0
   return {
     holdTime: `${session.holdMs / 1000}s`,
@@ -87,7 +95,10 @@ function readTimers({ session }: PeerView, bfd: BfdView | undefined): typeof NO_
   }
 }
 
-/** Sessions that wait for their next attempt count as Active too: a session that fails does not change all the time. */
+/**
+ * Returns the `bgpStatus` value. A session in retry backoff is reported as Active, so that a failing session does not
+ * change its status constantly.
+ */
 function wordOf({ session, withheld }: PeerView): string {
   if (session.state === 'Established') return 'Established'
   return withheld ? 'Idle' : 'Active'
@@ -98,47 +109,57 @@ function messageOf({ session, withheld }: PeerView): string {
   return withheld?.message ?? session.lastError?.why ?? ''
 }
 
-/** The router of a BGPPeer, as the label metallb.io/peer and the field `peer` name it. */
+/** Formats a BGPPeer's address or interface for the label metallb.io/peer and the field `peer`. */
 export function labelOf({ address, interface: link }: Pick<Peer, 'address' | 'interface'>): string {
   return address ? dashed(address) : (link ?? '')
 }
 
-/** A label may not contain colons, nor end with one. */
+/**
+ * Formats an IP address as a label value. IPv6 is written in full with dashes, because a label value cannot contain
+ * colons or end with a separator.
+ */
 function dashed(ip: Ip): string {
   if (ip.family === 'ipv4') return formatIp(ip)
   return (ip.bits.toString(16).padStart(32, '0').match(/.{4}/g) ?? []).join('-')
 }
 
-/** Unique for the node, the BGPPeer and the labels, which therefore never have to be changed. */
+/**
+ * Builds an object name that is unique for the node, the BGPPeer and the labels, so that the labels never need to
+ * change.
+ */
 function nameOf({ node, peer, vrf, bgpPeer }: SessionState): string {
   const hash = createHash('sha256').update([node, bgpPeer, peer, vrf].join('\n')).digest('hex')
   const words = `${node}-${bgpPeer}`.slice(0, LONGEST_NAME).replace(/[^a-z0-9]+$/, '')
   return `${words}-${hash.slice(0, 8)}`
 }
 
-/** What was written of a session, and what is to be written. Times are in milliseconds of the monotonic clock. */
+/** The desired and the last written state of one BGPSessionState. Times are monotonic milliseconds. */
 export type Writing = Readonly<{
   wanted: SessionState | null
-  /** Null: there is no object. */
+  /** The last written status; null if the object does not exist. */
   told: SessionState | null
-  /** Since when the two differ. */
+  /** The time since which the desired and written states differ. */
   sinceMs: number
-  /** When the object was written, the last time at the end. */
+  /** The times of the recent writes, oldest first. */
   writtenMs: readonly number[]
 }>
 
-/** A session that is down for less than this is not reported: most come up at once. */
+/** Debounce delay for reporting a session as down, because most sessions come up immediately. */
 const SETTLE_MS = 3000
-/** Another reason of a session that stays down is reported when it lasts, since two reasons may alternate. */
+/**
+ * Debounce delay for reporting a new failure reason of a session that stays down, because two reasons may alternate.
+ */
 const REASON_MS = 60_000
 const MINUTE_MS = 60_000
 /**
- * A session that goes up and down is written this often in a minute, in its latest state. That it is up again does not
- * wait for this: Services would count as not announced meanwhile.
+ * Maximum number of writes per minute for a flapping session, each with its latest state. A recovery is exempt, because
+ * Services would be treated as not announced in the meantime.
  */
 export const WRITES_PER_MINUTE = 4
 
-/** When the object has to be written or deleted; never, if it is right. */
+/**
+ * Returns the monotonic time at which a BGPSessionState must be written or deleted, or infinity if it is up to date.
+ */
 export function writeAtMs({ wanted, told, sinceMs, writtenMs }: Writing): number {
   if (isSame(wanted, told)) return Number.POSITIVE_INFINITY
   const isBack = wanted?.bgpStatus === 'Established' && told !== null && told.bgpStatus !== 'Established'

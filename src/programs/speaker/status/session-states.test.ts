@@ -13,7 +13,7 @@ import { SessionStates } from './session-states.ts'
 
 const SECOND = 1000
 
-test('one state for each BGPPeer, in the words of frr-k8s, with the reason if there is no session', () => {
+test('buildSessionStates returns one frr-k8s-compatible state per BGPPeer, with the reason if the session is down', () => {
   const states = sessionStates(READINGS)
   assert.deepEqual(
     [...states.values()].map((state) => Object.values(state).join(' | ')),
@@ -30,7 +30,7 @@ test('one state for each BGPPeer, in the words of frr-k8s, with the reason if th
   )
 })
 
-/** The name of the object of `tor-a`, if its BGPPeer has these fields. */
+/** Returns the BGPSessionState name for peer `tor-a` with these fields changed. */
 function nameWith(change: object, node = 'n'): string {
   const configured = (name: string) => {
     const peer = READINGS.configured(name)
@@ -39,13 +39,13 @@ function nameWith(change: object, node = 'n'): string {
   return [...sessionStates({ ...READINGS, node, configured }).keys()].join()
 }
 
-test('an object is another one if its labels have to be, and its name is valid however long the others are', () => {
+test('buildSessionStates changes the object name when the labels change, and keeps it valid for long node names', () => {
   const names = [nameWith({}), nameWith({ vrf: 'red' }), nameWith({ address: null, interface: 'eth0' })]
   assert.equal(new Set(names).size, 3)
   assert.match(nameWith({}, `${'a'.repeat(239)}.b`), /^a{239}-[0-9a-f]{8}$/)
 })
 
-/** Returns the BFD detection time and the restart time of a session with these capabilities. */
+/** Returns the BFD detection time and the graceful restart time of a session with these capabilities. */
 function readTimers(ours: Open['capabilities'], theirs: Open['capabilities']): string {
   const peers = PEERS.slice(0, 1).map(({ session, ...view }) => {
     const [sent, received] = [
@@ -54,7 +54,7 @@ function readTimers(ours: Open['capabilities'], theirs: Open['capabilities']): s
     ]
     return { ...view, session: { ...session, sent, received } }
   })
-  // The router accepts a packet only every 2 s, whatever our profile says.
+  // The router accepts a packet only every 2 s, regardless of the local BFD profile.
   const [state] = sessionStates({
     ...READINGS,
     peers: () => peers,
@@ -63,7 +63,7 @@ function readTimers(ours: Open['capabilities'], theirs: Open['capabilities']): s
   return `${state?.bfdDetectionTime} ${state?.gracefulRestartTime}`
 }
 
-test('sessionStates reports the detection time of the router, and graceful restart only if both sides have it', () => {
+test("buildSessionStates reports the router's detection time, and graceful restart only if both sides support it", () => {
   const restart = { type: 'gracefulRestart', restarting: false, notification: true, restartSeconds: 120 } as const
   const enabled = [{ ...restart, families: [{ family: 'ipv4', preserved: true }] }] as const
   const helperOnly = [{ ...restart, families: [] }]
@@ -112,7 +112,7 @@ function rig(left: Readonly<Record<string, SessionState>> = {}) {
   return { clock, states, become, faults, lines, take: () => calls.splice(0) }
 }
 
-test('SessionStates writes BFD timers that change without an event', async () => {
+test('SessionStateReconciler writes BFD timers that change without an event', async () => {
   const { clock, states, become, take } = rig()
   const state = { ...UP, bfdStatus: 'up', bfdDetectionTime: '900ms' }
   states.begin()
@@ -124,10 +124,10 @@ test('SessionStates writes BFD timers that change without an event', async () =>
   assert.equal(take().length, 1)
 })
 
-/** The states of a session, with their times in seconds, and what is written when. */
+/** Cases of session states: the timeline and the expected writes, with times in seconds. */
 const STORIES: [name: string, happens: readonly [number, SessionState | null][], written: readonly string[]][] = [
   [
-    'comes up at once',
+    'writes only Established for a session that comes up immediately',
     [
       [0, down('')],
       [1, UP],
@@ -135,7 +135,7 @@ const STORIES: [name: string, happens: readonly [number, SessionState | null][],
     ['1 Established'],
   ],
   [
-    'never comes up',
+    'writes a session that never comes up after 3 s',
     [
       [0, down('')],
       [1, down('refused')],
@@ -143,7 +143,7 @@ const STORIES: [name: string, happens: readonly [number, SessionState | null][],
     ['3 Active refused'],
   ],
   [
-    'is not answered',
+    'adds the failure reason when a connection attempt times out',
     [
       [0, down('')],
       [10, down('no answer')],
@@ -151,7 +151,7 @@ const STORIES: [name: string, happens: readonly [number, SessionState | null][],
     ['3 Active', '13 Active no answer'],
   ],
   [
-    'is lost for a moment',
+    'does not write an outage shorter than 3 s',
     [
       [0, UP],
       [100, down('closed')],
@@ -160,7 +160,7 @@ const STORIES: [name: string, happens: readonly [number, SessionState | null][],
     ['0 Established'],
   ],
   [
-    'is lost',
+    'writes a lost session after 3 s',
     [
       [0, UP],
       [100, down('closed')],
@@ -168,12 +168,12 @@ const STORIES: [name: string, happens: readonly [number, SessionState | null][],
     ['0 Established', '103 Active closed'],
   ],
   [
-    'is lost for some seconds again and again, and then stays',
+    'writes repeated outages and each recovery',
     Array.from({ length: 5 }, (_, turn) => [turn * 10, turn % 2 === 0 ? UP : down('closed')]),
     ['0 Established', '13 Active closed', '20 Established', '33 Active closed', '40 Established'],
   ],
   [
-    'is removed',
+    'deletes the object of a removed session',
     [
       [0, UP],
       [100, null],
@@ -181,7 +181,7 @@ const STORIES: [name: string, happens: readonly [number, SessionState | null][],
     ['0 Established', '100 delete n-tor'],
   ],
   [
-    'fails for another reason later',
+    'writes a new failure reason after a minute',
     [
       [0, down('refused')],
       [100, down('bad AS')],
@@ -190,13 +190,13 @@ const STORIES: [name: string, happens: readonly [number, SessionState | null][],
     ['3 Active refused', '160 Active bad AS'],
   ],
   [
-    'fails for two reasons in turn',
+    'debounces two alternating failure reasons',
     Array.from({ length: 20 }, (_, turn) => [turn * 10, down(turn % 2 === 0 ? 'refused' : 'closed')]),
     ['3 Active refused', '250 Active closed'],
   ],
 ]
 for (const [name, happens, written] of STORIES) {
-  test(`a session that ${name}`, async () => {
+  test(`SessionStateReconciler ${name}`, async () => {
     const { clock, states, become, take } = rig()
     states.begin()
     for (let second = 0; second < 400; second++) {
@@ -208,7 +208,7 @@ for (const [name, happens, written] of STORIES) {
   })
 }
 
-test('a session that flaps all the time is written four times a minute, and its last state in the end', async () => {
+test('SessionStateReconciler limits a flapping session to about four writes a minute and writes its final state', async () => {
   const { clock, states, become, take } = rig()
   states.begin()
   for (let minute = 0; minute < 10; minute++) {
@@ -226,7 +226,7 @@ test('a session that flaps all the time is written four times a minute, and its 
   assert.match(take().at(-1) ?? '', /Active for good$/)
 })
 
-test('what an earlier speaker of this node left is kept where it is right, and else corrected or removed', async () => {
+test("SessionStateReconciler keeps a previous process's correct object and deletes its obsolete one", async () => {
   const { clock, states, become, take } = rig({ 'n-tor': UP, 'n-gone': UP })
   become(UP)
   assert.deepEqual(take(), [])
@@ -235,7 +235,7 @@ test('what an earlier speaker of this node left is kept where it is right, and e
   assert.deepEqual(take(), ['0 delete n-gone'])
 })
 
-test('one that somebody deletes is made again; the event of its creation changes nothing', async () => {
+test('SessionStateReconciler recreates a deleted object and ignores the watch event of its creation', async () => {
   const { clock, states, become, take } = rig()
   states.begin()
   become(UP)
@@ -248,7 +248,7 @@ test('one that somebody deletes is made again; the event of its creation changes
   assert.deepEqual(take(), ['2 Established'])
 })
 
-test('without its definition it is tried once a minute; what is refused is not sent again', async () => {
+test('SessionStateReconciler retries once a minute if the CRD is missing and does not retry an invalid object', async () => {
   const { clock, states, become, faults, lines, take } = rig()
   become(down('closed'))
   states.begin()

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Keeps the BGPSessionStates of this node correct. Only changes are written, and nobody waits for them. */
+/**
+ * Reconciles this node's BGPSessionState objects. Only changes are written, and the sessions never wait for the writes.
+ */
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import { Fault } from '../../../lib/fault.ts'
 import type { Log } from '../../../lib/log.ts'
@@ -8,7 +10,7 @@ import { WorkQueue } from '../../../lib/workqueue.ts'
 import type { Pace } from './pace.ts'
 import { isSame, readSessionState, type SessionState, WRITES_PER_MINUTE, writeAtMs } from './session-state.ts'
 
-/** The requests to the API server. They throw KubeFault. */
+/** API client for BGPSessionState objects. All methods throw KubeError on failure. */
 export interface SessionStateApi {
   /** Writes the status, and creates the object if it does not exist. */
   write(name: string, state: SessionState): Promise<void>
@@ -17,7 +19,7 @@ export interface SessionStateApi {
 
 export type SessionStatesOptions = Readonly<{
   api: SessionStateApi
-  /** The current states, by the names of their objects. */
+  /** Returns the current session states by object name. */
   read(): ReadonlyMap<string, SessionState>
   pace: Pick<Pace, 'turn'>
   clock: Clock
@@ -26,9 +28,10 @@ export type SessionStatesOptions = Readonly<{
 
 type Entry = { wanted: SessionState | null; told: SessionState | null; sinceMs: number; writtenMs: number[] }
 
-/** BFD renegotiates its timers without a change of state (RFC 5880 §6.8.3), and no event tells us so. */
+/** Interval for rereading the BFD timers, which are renegotiated without a state change or event (RFC 5880 §6.8.3). */
 const BFD_RESYNC_MS = 5000
 
+/** Creates, updates and deletes this node's BGPSessionState objects, with debouncing and rate limiting. */
 export class SessionStates {
   readonly #options: SessionStatesOptions
   readonly #entries = new Map<string, Entry>()
@@ -54,24 +57,27 @@ export class SessionStates {
     })
   }
 
-  /** Returns true if the event is about such an object. If somebody else changed or deleted it, it is written again. */
+  /**
+   * Handles a watch event and returns whether it concerns a BGPSessionState. Rewrites the object if another client
+   * changed or deleted it.
+   */
   take({ type, object }: ObjectEvent): boolean {
     if (object.kind !== 'BGPSessionState') return false
     const entry = this.#entryOf(object.metadata.name)
     const told = type === 'applied' ? readSessionState(object['status']) : null
-    // The event of its creation arrives after we wrote its status.
+    // Ignore the creation event, which arrives after the status was written.
     if (type === 'deleted' || told || !entry.told) entry.told = told
     this.#look()
     return true
   }
 
-  /** The existing objects were read; nothing is written before. */
+  /** Starts reconciling. Must be called after the existing objects have been listed. */
   begin(): void {
     this.#isOpen = true
     this.changed()
   }
 
-  /** Call this when a session may have changed. */
+  /** Rereads the session states and schedules the necessary writes. Must be called when a session may have changed. */
   changed(): void {
     if (!this.#isOpen) return
     const states = this.#options.read()
@@ -88,7 +94,7 @@ export class SessionStates {
     this.#look()
   }
 
-  /** Ends all writes. */
+  /** Stops all BGPSessionState writes. */
   close(): void {
     this.#isOpen = false
     this.#timer?.cancel()
@@ -104,7 +110,7 @@ export class SessionStates {
     return entry
   }
 
-  /** Writes what is due, and sets one timer for the rest. */
+  /** Enqueues the writes that are due, and sets one timer for the remaining ones. */
   #look(): void {
     if (!this.#isOpen) return
     const { clock } = this.#options
@@ -125,7 +131,7 @@ export class SessionStates {
     const entry = this.#entries.get(name)
     if (!entry || writeAtMs(entry) > clock.monotonicMs()) return
     await pace.turn()
-    const { wanted } = entry // the latest state
+    const { wanted } = entry // Read after the wait, to write the latest state.
     if (isSame(wanted, entry.told)) return
     let writes = 1
     try {
@@ -139,7 +145,7 @@ export class SessionStates {
           object: `BGPSessionState/${name}`,
           error: thrown.message,
         })
-      // A name that is too long for a label stays so; a missing definition may be installed within the next minute.
+      // A name that is too long for a label stays invalid, but a missing CRD may be installed within the next minute.
       entry.told = code === 'invalid' ? wanted : null
       if (code === 'notFound') writes = WRITES_PER_MINUTE
     }

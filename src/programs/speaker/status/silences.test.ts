@@ -23,7 +23,7 @@ function rig() {
   return { clock, plan, toldWithin }
 }
 
-test('a Service whose Pods start costs no write, and then no timer', async () => {
+test('NotAnnouncedReporter writes nothing and leaves no timer for a Service whose Pods start promptly', async () => {
   const { clock, plan, toldWithin } = rig()
   plan('web', 'noEndpoints')
   assert.deepEqual(await toldWithin(LASTS_MS - 1000), [])
@@ -31,7 +31,7 @@ test('a Service whose Pods start costs no write, and then no timer', async () =>
   assert.deepEqual([await toldWithin(60_000), clock.waiting], [[], 0])
 })
 
-test('a reason that lasts is told once, also while the Service is planned again and again, and taken back at once', async () => {
+test('NotAnnouncedReporter publishes a persistent reason once despite repeated replans, and clears it promptly', async () => {
   const { plan, toldWithin } = rig()
   const told: string[] = []
   for (let step = 0; step < 16; step++) {
@@ -43,7 +43,7 @@ test('a reason that lasts is told once, also while the Service is planned again 
   assert.deepEqual(await toldWithin(2000), [''])
 })
 
-test('a standby whose permit comes a moment after its turn is never said to lack one', async () => {
+test('NotAnnouncedReporter does not report a missing permit that arrives shortly after a standby cluster becomes active', async () => {
   const { plan, toldWithin } = rig()
   plan('web', 'clusterWithdrawn')
   await toldWithin(10_000)
@@ -53,7 +53,7 @@ test('a standby whose permit comes a moment after its turn is never said to lack
   assert.deepEqual(await toldWithin(60_000), [''])
 })
 
-test('2,000 silent Services cost one write', async () => {
+test('NotAnnouncedReporter publishes 2,000 unannounced Services in one write', async () => {
   const { plan, toldWithin } = rig()
   for (let at = 0; at < 2000; at++) plan(`web-${at}`, 'noEndpoints')
   const told = await toldWithin(60_000)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tells why no node announces a Service. Each speaker can compute the plans of all nodes, and one of them does so for each
- * Service (plan/unannounced.ts). The leader copies the reason into the condition `metallb.io/Announced`.
+ * Reports why no node announces a Service. Every speaker can compute the plans of all nodes, and one speaker per
+ * Service does so. The leading controller copies the reason into the Service condition `metallb.io/Announced`.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { NotAnnouncedEntry } from '../../../advice/silence-report.ts'
@@ -9,30 +9,43 @@ import type { Clock, Timer } from '../../../lib/clock.ts'
 import { Usual } from './status-forms.ts'
 
 export type SilencesOptions = Readonly<{
-  /** The sentence about a Service (`namespace/name`); null: a node announces it, or another speaker tells of it. */
+  /**
+   * Returns the reason why no node announces a Service (`namespace/name`), or null if a node announces it or another
+   * speaker reports on it.
+   */
   whySilent(service: string): NotAnnouncedEntry | null
-  /** Gets all sentences by Service, after a change. */
+  /** Called after each change with the reasons of all unannounced Services, by Service key. */
   tell(sentences: ReadonlyMap<string, NotAnnouncedEntry>): void
   clock: Clock
 }>
 
-/** A reason has to last this long: a Service whose Pods start costs no write, and neither does a fail-over. */
+/** Time for which a reason must persist before it is published, so that starting Pods or a failover cause no write. */
 export const LASTS_MS = 6000
-/** Plans within this time share a look, so announcements go first. */
+/** Debounce delay between planning a Service and checking it, so that announcements go first. */
 const GATHER_MS = 1000
-/** Services that are looked at before the event loop gets its turn. */
+/** Number of Services checked before yielding to the event loop. */
 const SLICE = 32
-/** After a bulk change all speakers do this work at once, which must leave CPU time for the API server and the controller. */
+/**
+ * Delay between batches. After a bulk change all speakers do this work at once, and must leave CPU time for the API
+ * server and the controller.
+ */
 const SLICE_INTERVAL_MS = 20
-/** Each write carries the whole list, so a long one is written less often. */
+/**
+ * Additional delay between writes per published entry. Each write carries the whole list, so a long list is written
+ * less often.
+ */
 const PAUSE_EACH_MS = 2
 
+/** Publishes the persistent reasons why Services are not announced by any node. */
 export class Silences {
   readonly #options: SilencesOptions
   readonly #usual = new Usual<NotAnnouncedEntry>({ same: isDeepStrictEqual })
-  /** By Service: when its check is due. Its reason counts from then, so that a bulk change still ends in one write. */
+  /**
+   * Due time of each Service's check. A reason's age is measured from that time, so that a bulk change still results in
+   * one write.
+   */
   readonly #planned = new Map<string, number>()
-  /** Reasons that have not lasted yet, the oldest first. */
+  /** Reasons that have not persisted long enough yet, oldest first. */
   readonly #fresh = new Map<string, Readonly<{ sentence: NotAnnouncedEntry; sinceMs: number }>>()
   readonly #told = new Map<string, NotAnnouncedEntry>()
   #hasNews = false
@@ -44,7 +57,7 @@ export class Silences {
     this.#options = options
   }
 
-  /** Call this whenever a Service was planned. */
+  /** Schedules a check of the Service. Must be called whenever it was planned. */
   planned(service: string): void {
     this.#planned.set(service, Math.ceil(this.#options.clock.monotonicMs()) + GATHER_MS)
     this.#later(GATHER_MS)

@@ -6,18 +6,18 @@ import type { Pace } from './pace.ts'
 type RateLimit = Pick<Pace, 'turn'>
 
 /**
- * Writes the speaker's ConfigurationState. Urgent and rate-limited writes share one queue, because each replaces the whole
- * status: an older write that still waited for the rate limit would undo an urgent one that had overtaken it.
+ * Writes the speaker's ConfigurationState. Urgent and rate-limited writes share one queue because each replaces the
+ * whole status: an older write still waiting for the rate limit would otherwise undo an urgent write that overtook it.
  */
 export class StateWriter {
   readonly #writer: Writer
-  /** The number of writes so far, and the number of the last urgent one; 0 once that has been sent. */
+  /** The number of writes so far, and the sequence number of the last urgent write (0 once it has been sent). */
   #count = 0
   #urgentNumber = 0
   /** Releases the request that waits for the rate limit. There is at most one. */
   #release: () => void = () => {}
 
-  /** `openWriter` returns a writer whose requests wait for the given rate limit. */
+  /** `createWriter` returns a writer whose requests wait for the given rate limit. */
   constructor(rateLimit: RateLimit, openWriter: (rateLimit: RateLimit) => Writer) {
     const turn = async () => {
       if (this.#urgentNumber > 0) return
@@ -38,7 +38,7 @@ export class StateWriter {
     })
   }
 
-  /** Drops what is not sent yet. */
+  /** Drops the writes that have not been sent yet. */
   close(): void {
     this.#writer.close()
   }

@@ -23,11 +23,11 @@ const ROWS: [string, BgpPlan | null, readonly string[] | null][] = [
   ['silence', { announce: false, reason: 'noPeer', message: '' }, null],
   ['no routes', plan(), null],
   ['one peer', plan('tor'), ['tor']],
-  ['peers in another order', plan('tor-b', 'tor-a', 'spine'), ['spine', 'tor-a', 'tor-b']],
+  ['unsorted peers', plan('tor-b', 'tor-a', 'spine'), ['spine', 'tor-a', 'tor-b']],
   ['two prefixes for one peer', plan('tor', 'tor'), ['tor']],
 ]
 for (const [name, given, peers] of ROWS) {
-  test(`peers of ${name}: ${peers?.join() ?? 'no object'}`, () => {
+  test(`buildBgpStatusContent returns ${peers?.join() ?? 'null'} for ${name}`, () => {
     assert.deepEqual(bgpAnswerOf(given), peers && { peers })
   })
 }
@@ -36,7 +36,7 @@ const ad = (name: string, app: string) => {
   return bgpAd(['a'], { peers: new Set([name]), serviceSelectors: [labelled('app', app)] })
 }
 
-test('two Services on one address: each has its own peers, not those of the other one', () => {
+test("buildBgpStatusContent lists only a Service's own peers when two Services share an address", () => {
   const bgp = [ad('tor-a', 'x'), ad('tor-b', 'y')]
   const peers = [peer('tor-a', ['a']), peer('tor-b', ['a'])]
   const site = { world: world({ nodes: [node('a')], bgp, peers }), node: 'a' }

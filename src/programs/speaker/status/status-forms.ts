@@ -1,28 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The kinds of objects by which a node reports what it does for a Service (metallb-crds). There is one ServiceL2Status
- * for each Service, of the node that answers for it, and one ServiceBGPStatus for each Service and node that announces
- * it. The latter names the peers that should get this Service's own routes, whether their sessions are up or not.
- * Unlike MetalLB's, it leaves out the peers of another Service with the same prefix.
+ * Describes the kinds of objects through which a node reports how it announces a Service (see metallb-crds). There is
+ * one ServiceL2Status per Service, written by the announcing node, and one ServiceBGPStatus per Service and announcing
+ * node. The latter names the peers that should receive the Service's routes, whether or not their sessions are up.
+ * Unlike MetalLB's, it omits the peers of another Service with the same prefix.
  */
 import { type Resource, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../../kube/resource.ts'
 import { type Fields, listAt, textAt } from '../../../lib/unchecked.ts'
 import type { BgpPlan } from '../../../plan/bgp.ts'
 
-/** One of these kinds, whose objects contain an `Answer`. */
+/** Describes how ServiceL2Status or ServiceBGPStatus objects are named, serialized and compared. */
 export type StatusForm<Answer> = Readonly<{
   resource: Resource
   generateName: string
-  /** There is one object for each Service: a node that writes one removes those of other nodes. */
+  /** Whether there is only one object per Service, so that the writing node deletes those of other nodes. */
   isOnlyOne: boolean
-  /** Fields of the status besides the node and the Service. */
+  /** Returns the status fields other than the node and the Service. */
   fields(answer: Answer): Fields
-  /** An invalid name is read as '', which equals none of ours, so the status is written again. */
+  /**
+   * Parses the status fields. An invalid name is read as '', which matches no real name, so the status is rewritten.
+   */
   read(fields: Fields): Answer
   same(a: Answer, b: Answer): boolean
 }>
 
-/** Most Services have the same answer, so successive equal answers are kept once. */
+/** Deduplicates consecutive equal values to save memory, because most Services have the same status content. */
 export class Usual<Answer> {
   readonly #form: Pick<StatusForm<Answer>, 'same'>
   #last: Answer | undefined
@@ -31,7 +33,7 @@ export class Usual<Answer> {
     this.#form = form
   }
 
-  /** Returns the last answer if this one is equal, and otherwise this one. */
+  /** Returns the previous value if `content` equals it, and otherwise `content` itself. */
   share(answer: Answer): Answer {
     if (this.#last === undefined || !this.#form.same(this.#last, answer)) this.#last = answer
     return this.#last
@@ -53,7 +55,7 @@ export const L2_STATUS: StatusForm<L2Answer> = {
     a === null || b === null ? a === b : new Set(a).symmetricDifference(new Set(b)).size === 0,
 }
 
-/** The content of a ServiceBGPStatus: names of BGPPeers, sorted. */
+/** The content of a ServiceBGPStatus: the sorted names of the BGPPeers. */
 export type BgpAnswer = Readonly<{ peers: readonly string[] }>
 
 export const BGP_STATUS: StatusForm<BgpAnswer> = {
@@ -65,7 +67,10 @@ export const BGP_STATUS: StatusForm<BgpAnswer> = {
   same: ({ peers: a }, { peers: b }) => a.length === b.length && a.every((peer, at) => peer === b[at]),
 }
 
-/** The content of the ServiceBGPStatus for this plan; null if there must be none. */
+/**
+ * Builds the ServiceBGPStatus content for a BGP plan. Returns null if the plan sends no routes and there must be no
+ * object.
+ */
 export function bgpAnswerOf(plan: BgpPlan | null): BgpAnswer | null {
   if (!plan?.announce) return null
   const peers = new Set(plan.routes.map(({ peer }) => peer))

@@ -6,18 +6,18 @@ import { WriteHoldOff } from './write-hold-off.ts'
 
 /** In each step, `plans` Services are planned, and a write is requested `idleMs` later. Steps start 2 s apart. */
 const CASES = [
-  { name: 'a few changed Services delay no write', plans: [99, 99], idleMs: 0, delaysMs: [0, 0] },
-  { name: 'a bulk change delays writes by a second', plans: [2000, 1], idleMs: 0, delaysMs: [1000, 0] },
+  { name: 'does not delay writes after a few changed Services', plans: [99, 99], idleMs: 0, delaysMs: [0, 0] },
+  { name: 'delays writes by a second after a bulk change', plans: [2000, 1], idleMs: 0, delaysMs: [1000, 0] },
   {
-    name: 'repeated bulk changes do not starve writes',
+    name: 'does not starve writes during repeated bulk changes',
     plans: [2000, 2000, 2000, 2000, 2000, 2000, 2000],
     idleMs: 0,
     delaysMs: [1000, 0, 0, 0, 0, 0, 1000],
   },
-  { name: 'a bulk change long ago delays no write', plans: [2000], idleMs: 60_000, delaysMs: [0] },
+  { name: 'does not delay writes long after a bulk change', plans: [2000], idleMs: 60_000, delaysMs: [0] },
 ]
 for (const { name, plans, idleMs, delaysMs } of CASES) {
-  test(`WriteHoldOff: ${name}`, async () => {
+  test(`StatusWriteHoldOff ${name}`, async () => {
     const clock = new SimClock()
     const holdOff = new WriteHoldOff(clock)
     const measuredMs: number[] = []

@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 import { type Clock, sleep } from '../../../lib/clock.ts'
 
-/** This many plans within HOLD_OFF_MS are a bulk change, such as a new advertisement or a failover. */
+/** Number of plans within HOLD_OFF_MS that indicates a bulk change, such as a new advertisement or a failover. */
 const MIN_BULK_PLANS = 100
 const HOLD_OFF_MS = 1000
-/** Bulk changes that follow each other closely must not starve the writes. */
+/** Minimum interval between hold-offs, so that consecutive bulk changes cannot starve the status writes. */
 const MIN_INTERVAL_MS = 10_000
 
 /**
- * Delays status writes for a second after a bulk change. When this speaker has planned all Services, slower speakers and
- * the routers are still at work, and in a small cluster they share their CPUs with the API server.
+ * Delays status writes for a second after a bulk change. When this speaker has planned all Services, slower speakers
+ * and the routers are still busy, and in a small cluster they share their CPUs with the API server.
  */
 export class WriteHoldOff {
   readonly #clock: Clock
   #windowStartMs = Number.NEGATIVE_INFINITY
   #plansInWindow = 0
-  /** When the last plan of a bulk change was made. */
+  /** The time of the last plan that was part of a bulk change. */
   #bulkPlanMs = Number.NEGATIVE_INFINITY
   #endMs = Number.NEGATIVE_INFINITY
 
@@ -23,7 +23,7 @@ export class WriteHoldOff {
     this.#clock = clock
   }
 
-  /** Call this whenever a Service was planned. */
+  /** Counts a planned Service towards the detection of bulk changes. */
   recordPlan(): void {
     const nowMs = this.#clock.monotonicMs()
     if (nowMs - this.#windowStartMs > HOLD_OFF_MS) {
@@ -34,7 +34,10 @@ export class WriteHoldOff {
     if (this.#plansInWindow >= MIN_BULK_PLANS) this.#bulkPlanMs = nowMs
   }
 
-  /** Resolves when a write may start. Call it when planning has ended, because the delay counts from the last plan. */
+  /**
+   * Resolves when a status write may start. Must be called after planning has finished, because the delay is measured
+   * from the last plan.
+   */
   async wait(): Promise<void> {
     const nowMs = this.#clock.monotonicMs()
     if (this.#bulkPlanMs - this.#endMs >= MIN_INTERVAL_MS) this.#endMs = this.#bulkPlanMs + HOLD_OFF_MS
